@@ -10,13 +10,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_audit_log::{AUDIT_FILE, Draft, Log, clock::Clock, reading};
+use quorate_audit_log::{AUDIT_FILE, Draft, Log, Signing, reading};
+use quorate_clock::Clock;
 use quorate_database::{
     Lease, Pool, Postgres, Reserve, SharedDatabase, private_directory, query_as, query_scalar,
     sqlite,
 };
-use quorate_model::{Actor, AuthMethod, Source, audit::EntryKind};
-use quorate_test_support::postgres::PostgresServer;
+use quorate_model::{
+    Actor, AuthMethod, Source,
+    audit::{AuditAction, EntryKind},
+};
+use quorate_test_base::postgres::PostgresServer;
 use tokio_util::sync::CancellationToken;
 
 /// The fixture turns these off for tests.
@@ -77,7 +81,7 @@ fn draft(writer: u32) -> Draft {
         ..Source::default()
     };
     let text = "Promote node-4 to voter.";
-    let mut draft = Draft::new(EntryKind::Intent, "promote", actor, source, text);
+    let mut draft = Draft::new(EntryKind::Intent, AuditAction::Promote, actor, source, text);
     draft.cluster = Some("vault-eu".into());
     draft.reason = Some("A voter for the third region. ".repeat(8));
     draft
@@ -113,7 +117,14 @@ async fn open(directory: &Path, database: Option<SharedDatabase>) -> Log {
     private_directory(directory).unwrap();
     let (clock, reserve) = (Arc::new(Clock::new()), Arc::new(Reserve::of(directory)));
     let stopping = CancellationToken::new();
-    let log = Log::open((directory, database), clock, reserve, stopping, false);
+    let log = Log::open(
+        directory,
+        database,
+        clock,
+        reserve,
+        stopping,
+        Signing::EverySecond,
+    );
     log.await.unwrap()
 }
 

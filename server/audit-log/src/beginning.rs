@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 
 use quorate_model::{
     Timestamp,
-    audit::{Entry, EntryKind, Filter, Outcome},
+    audit::{AuditAction, Entry, EntryKind, Filter, Outcome},
 };
 use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use super::{Draft, Log, MAX_PAGE_SIZE, reading, trouble::Trouble};
+use super::{Draft, Log, MAX_PAGE_SIZE, reading};
 use crate::{
     LogError,
+    error::Trouble,
     tables::{checkpoints::StoredCheckpoint, entries},
 };
 
@@ -75,13 +76,22 @@ impl Log {
         let started = entries::last_started(&self.read).await?;
         // Unreadable entries are reported by the checks of the whole log.
         let started = started.and_then(|bytes| entries::read_back(&bytes).ok());
-        let field = started.as_ref().and_then(|it| it.seen.get(CONFIGURATION));
+        let field = started
+            .as_ref()
+            .and_then(|entry| entry.seen.get(CONFIGURATION));
         let configuration = field.and_then(Value::as_str).map(str::to_owned);
-        let signed = self.shared.newest.borrow().as_ref().map(|it| it.size);
+        let signed = self
+            .shared
+            .newest
+            .borrow()
+            .as_ref()
+            .map(|checkpoint| checkpoint.size);
         Ok(PreviousRun {
             last,
             configuration,
-            stopped: run.as_ref().is_none_or(|it| it.action == "stopped"),
+            stopped: run
+                .as_ref()
+                .is_none_or(|entry| entry.has_action(AuditAction::Stopped)),
             generation,
             signed,
         })
@@ -93,13 +103,14 @@ impl Log {
     /// `Unavailable`.
     pub async fn started(
         &self,
-        (version, configuration): (&str, Option<&str>),
+        version: &str,
+        configuration: Option<&str>,
         generation: Option<u64>,
         before: &PreviousRun,
         now: Timestamp,
     ) -> Result<Entry, LogError> {
         let mut text = format!("Quorate {version} started.");
-        let mut draft = Draft::console("started", "");
+        let mut draft = Draft::console(AuditAction::Started, "");
         draft.sent = of_generation(generation);
         if let Some(last) = &before.last {
             draft.seen = json!({
@@ -131,7 +142,11 @@ impl Log {
                 Value::Object(seen) => seen.extend(field),
                 seen => *seen = Value::Object(field.into_iter().collect()),
             }
-            if before.configuration.as_deref().is_some_and(|it| it != now) {
+            if before
+                .configuration
+                .as_deref()
+                .is_some_and(|previous| previous != now)
+            {
                 text.push_str(" Its configuration has changed since the last start.");
             }
         }
@@ -150,7 +165,7 @@ impl Log {
         generation: Option<u64>,
         events_not_kept: u64,
     ) -> Result<Entry, LogError> {
-        let mut draft = Draft::console("stopped", format!("Quorate {version} stopped."));
+        let mut draft = Draft::console(AuditAction::Stopped, format!("Quorate {version} stopped."));
         draft.sent = of_generation(generation);
         if events_not_kept > 0 {
             draft.seen = json!({ "events_not_kept": events_not_kept });

@@ -3,8 +3,11 @@
 
 use quorate_audit_verify::tree::{BLOCK, Frontier};
 
-use super::{Log, trouble::Trouble};
-use crate::tables::{acknowledgements, checkpoints, removals};
+use super::Log;
+use crate::{
+    error::Trouble,
+    tables::{acknowledgements, checkpoints, removals},
+};
 
 /// Evidence ID of the block whose last entry is `end`.
 pub(super) fn changed_block(end: u64) -> String {
@@ -28,7 +31,11 @@ impl Log {
             }
             let evidence = changed_block(end);
             let changed = frontier.size() != BLOCK || frontier.root() != stored_hash;
-            if changed && !acknowledged.iter().any(|it| it.covers(&evidence)) {
+            if changed
+                && !acknowledged
+                    .iter()
+                    .any(|acknowledgement| acknowledgement.covers(&evidence))
+            {
                 let trouble = Trouble::Changed { size: end };
                 self.shared.report_tampering(&trouble, Some(evidence));
                 return Ok(());

@@ -7,15 +7,14 @@
 use std::{sync::Arc, time::Duration};
 
 use futures::future::BoxFuture;
-use quorate_model::Timestamp;
+use quorate_model::{Timestamp, audit::AuditAction};
 
 use super::Log;
-use crate::LogError;
+use crate::{Draft, LogError};
 
 mod comparison;
 mod copy_loop;
 mod file;
-mod lag;
 
 use comparison::Comparison;
 pub use comparison::NewestCopy;
@@ -147,7 +146,7 @@ pub async fn start(audit: &Log, destinations: Vec<Arc<dyn AuditSink>>) -> Result
         let comparison = comparison?;
         let settings = destination.settings().clone();
         let name = destination.settings().name.clone();
-        let lag_watch = lag::watch(audit.clone(), name, settings);
+        let lag_watch = watch_lag(audit.clone(), name, settings);
         audit.tasks.loops.spawn(lag_watch);
         if comparison != Comparison::Never {
             let copying = copy_loop::run(audit.clone(), destination, comparison);
@@ -155,4 +154,64 @@ pub async fn start(audit: &Log, destinations: Vec<Arc<dyn AuditSink>>) -> Result
         }
     }
     Ok(())
+}
+
+/// Bounds of the check interval, which is a fraction of the maximum lag time.
+const CHECK_INTERVAL_MIN: Duration = Duration::from_millis(200);
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(5);
+
+/// Runs until Quorate stops.
+/// Raises an alarm if a copy lags for too long, and records when the lag starts and ends. It runs
+/// separately from the copy loop, which may hang.
+async fn watch_lag(audit: Log, name: String, settings: SinkSettings) {
+    let every = (settings.alarm_after / 4).clamp(CHECK_INTERVAL_MIN, CHECK_INTERVAL_MAX);
+    let mut alarm = false;
+    loop {
+        tokio::select! {
+            () = audit.tasks.stopping.cancelled() => return,
+            () = tokio::time::sleep(every) => {}
+        }
+        let signed = audit
+            .shared
+            .newest
+            .borrow()
+            .as_ref()
+            .map(|checkpoint| checkpoint.size);
+        let lag = audit.shared.lag(&name, signed.unwrap_or(0), audit.now());
+        let is_late = lag.for_ms >= millis(settings.alarm_after) && lag.entries > 0;
+        update_metrics(&settings, lag.entries, lag.for_ms, is_late);
+        if is_late != alarm {
+            alarm = is_late;
+            audit
+                .append_or_warn(lag_draft(&name, alarm, lag.for_ms))
+                .await;
+        }
+    }
+}
+
+fn lag_draft(name: &str, alarm: bool, for_ms: u64) -> Draft {
+    if alarm {
+        let text = format!(
+            "The copy to {name} has been out of date for {} s. Until it has caught up, Quorate cannot detect if the newest entries are deleted.",
+            for_ms / 1_000
+        );
+        return Draft::console(AuditAction::AuditCopyBehind, text);
+    }
+    let text = format!("The copy to {name} is up to date again.");
+    Draft::console(AuditAction::AuditCopyCaughtUp, text)
+}
+
+fn update_metrics(settings: &SinkSettings, entries: u64, for_ms: u64, alarm: bool) {
+    let gauge = |name: &'static str, value: f64| {
+        metrics::gauge!(name, "copy" => settings.label.clone()).set(value);
+    };
+    let seconds = Duration::from_millis(for_ms).as_secs_f64();
+    let entries = f64::from(u32::try_from(entries).unwrap_or(u32::MAX));
+    gauge("quorate_audit_copy_lag_entries", entries);
+    gauge("quorate_audit_copy_lag_seconds", seconds);
+    gauge("quorate_audit_copy_alarm", f64::from(u8::from(alarm)));
+}
+
+fn millis(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }

@@ -7,12 +7,12 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use quorate_database::{Pool, StateFiles};
-use quorate_domain::text;
+use quorate_clock::Clock;
+use quorate_database::{Document as _, Pool, StateFiles};
 use quorate_model::{Timestamp, audit::Entry};
 use serde_json::json;
 
-use crate::{Draft, Log, LogError, clock::Clock, tables::entries};
+use crate::{Draft, Log, LogError, tables::entries};
 
 mod checked_time;
 
@@ -41,6 +41,13 @@ impl DeletionPermit {
         self.now = now;
         self
     }
+}
+
+/// The clock is implausibly far from the checked time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClockDoubt {
+    pub expected: Timestamp,
+    pub now: Timestamp,
 }
 
 /// Compares the clock with the checked time.
@@ -96,24 +103,30 @@ impl ClockCheck {
     }
 
     /// The expected time and the time of the clock, if that is implausible.
-    pub(crate) fn doubt(&self) -> Option<(Timestamp, Timestamp)> {
+    pub(crate) fn doubt(&self) -> Option<ClockDoubt> {
         let (checked, now) = self.check();
-        (!checked.is_plausible(now)).then_some((checked.0, now))
+        (!checked.is_plausible(now)).then_some(ClockDoubt {
+            expected: checked.0,
+            now,
+        })
     }
 
     /// Whether the clock is implausibly early.
     pub(crate) fn is_behind(&self) -> bool {
-        self.doubt().is_some_and(|(expected, now)| now < expected)
+        self.doubt().is_some_and(|doubt| doubt.now < doubt.expected)
     }
 }
 
 async fn read_saved(files: &StateFiles) -> Option<CheckedTime> {
-    let saved = serde_json::from_slice(&files.read(FILE).await.ok()??);
-    saved.ok().map(CheckedTime)
+    let saved = Timestamp::decode(files.read(FILE).await.ok()??);
+    saved
+        .inspect_err(|error| tracing::warn!(%error, "cannot read {FILE}"))
+        .ok()
+        .map(CheckedTime)
 }
 
 async fn save(files: &StateFiles, checked: CheckedTime) -> std::io::Result<()> {
-    files.write(FILE, serde_json::to_vec(&checked.0)?).await
+    files.write(FILE, checked.0.encode()?.into_bytes()).await
 }
 
 /// If this fails, the next start finds an older time, which deletes less.
@@ -140,11 +153,10 @@ impl Log {
         save_or_warn(&self.files, self.clock_check.check().0).await;
     }
 
-    /// Why the clock is implausible, as a sentence.
+    /// `None` if the clock is plausible.
     #[must_use]
-    pub fn clock_suspicion(&self) -> Option<String> {
-        let (expected, now) = self.clock_check.doubt()?;
-        Some(text::clock_differs(expected, now))
+    pub fn clock_doubt(&self) -> Option<ClockDoubt> {
+        self.clock_check.doubt()
     }
 
     /// Records `draft`, and accepts the time of its entry as correct. `None` if the clock is plausible.
@@ -153,7 +165,7 @@ impl Log {
     /// `Unavailable`, `File`.
     pub async fn confirm_clock(&self, mut draft: Draft) -> Result<Option<Entry>, LogError> {
         let check = &self.clock_check;
-        let Some((expected, _)) = check.doubt() else {
+        let Some(ClockDoubt { expected, .. }) = check.doubt() else {
             return Ok(None);
         };
         draft.sent = json!({ "expected_time": expected });
@@ -169,6 +181,8 @@ impl Log {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use quorate_model::audit::AuditAction;
+
     use crate::test_log::{fill, open};
 
     #[tokio::test]
@@ -179,7 +193,7 @@ mod tests {
         assert!(log.deletion_permit().await.is_some());
         log.report_outdated_store();
         assert!(log.deletion_permit().await.is_none());
-        let draft = crate::Draft::console("audit_acknowledged", "Restored.");
+        let draft = crate::Draft::console(AuditAction::AuditAcknowledged, "Restored.");
         log.acknowledge(draft, true).await.unwrap().unwrap();
         assert!(log.deletion_permit().await.is_some());
     }

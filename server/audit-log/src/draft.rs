@@ -2,18 +2,51 @@
 
 use quorate_model::{
     Actor, Approval, AuthMethod, Change, ChangeId, ClusterName, Grant, MemberId, Operator, Source,
-    Timestamp,
-    audit::{Entry, EntryKind, Filter, Outcome, SCHEMA},
+    Timestamp, Verb,
+    audit::{AuditAction, Entry, EntryCategory, EntryKind, EntrySeverity, Filter, Outcome, SCHEMA},
 };
 use serde_json::Value;
 
 use crate::escape::{self, MAX_NAME, MAX_TEXT};
 
+/// The action of a draft: an [`AuditAction`], or that of an earlier entry.
+#[derive(Clone, Debug)]
+pub struct ActionName(String);
+
+impl ActionName {
+    /// For the outcome of `entry`, which another version may have written.
+    #[must_use]
+    pub fn of(entry: &Entry) -> Self {
+        Self(escape::text(&entry.action, MAX_TEXT))
+    }
+
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        &self.0
+    }
+
+    fn known(&self) -> Option<AuditAction> {
+        self.0.parse().ok()
+    }
+}
+
+impl From<AuditAction> for ActionName {
+    fn from(action: AuditAction) -> Self {
+        Self(action.to_string())
+    }
+}
+
+impl From<Verb> for ActionName {
+    fn from(verb: Verb) -> Self {
+        AuditAction::from(verb).into()
+    }
+}
+
 /// An entry before it is written.
 #[derive(Clone)]
 pub struct Draft {
     pub kind: EntryKind,
-    pub action: String,
+    pub action: ActionName,
     pub actor: Actor,
     pub source: Source,
     pub cluster: Option<ClusterName>,
@@ -40,14 +73,14 @@ impl Draft {
     #[must_use]
     pub fn new(
         kind: EntryKind,
-        action: &str,
+        action: impl Into<ActionName>,
         actor: Actor,
         source: Source,
         text: impl Into<String>,
     ) -> Self {
         Self {
             kind,
-            action: action.to_owned(),
+            action: action.into(),
             actor,
             source,
             cluster: None,
@@ -70,17 +103,31 @@ impl Draft {
 
     /// An entry about what `operator` did, with their permissions.
     #[must_use]
-    pub fn by(operator: &Operator, kind: EntryKind, action: &str, text: impl Into<String>) -> Self {
-        let (actor, source) = (operator.actor.clone(), operator.source());
+    pub fn by(
+        operator: &Operator,
+        kind: EntryKind,
+        action: impl Into<ActionName>,
+        text: impl Into<String>,
+    ) -> Self {
         Self {
             grants: operator.grants.clone(),
-            ..Self::new(kind, action, actor, source, text)
+            ..Self::new(
+                kind,
+                action,
+                operator.actor.clone(),
+                operator.source(),
+                text,
+            )
         }
     }
 
     /// An action of `operator` on accounts, tokens or sessions.
     #[must_use]
-    pub fn access(operator: &Operator, action: &str, text: impl Into<String>) -> Self {
+    pub fn access(
+        operator: &Operator,
+        action: impl Into<ActionName>,
+        text: impl Into<String>,
+    ) -> Self {
         Self::by(operator, EntryKind::Access, action, text).with_outcome(Outcome::Succeeded)
     }
 
@@ -124,13 +171,17 @@ impl Draft {
 
     /// A request of `operator` that was rejected.
     #[must_use]
-    pub fn refusal(operator: &Operator, action: &str, text: impl Into<String>) -> Self {
+    pub fn refusal(
+        operator: &Operator,
+        action: impl Into<ActionName>,
+        text: impl Into<String>,
+    ) -> Self {
         Self::by(operator, EntryKind::Refusal, action, text).with_outcome(Outcome::Refused)
     }
 
     /// An action of Quorate itself.
     #[must_use]
-    pub fn console(action: &str, text: impl Into<String>) -> Self {
+    pub fn console(action: impl Into<ActionName>, text: impl Into<String>) -> Self {
         Self::new(
             EntryKind::Console,
             action,
@@ -138,6 +189,11 @@ impl Draft {
             Source::default(),
             text,
         )
+    }
+
+    #[must_use]
+    pub fn has_action(&self, action: AuditAction) -> bool {
+        self.action.as_str() == action.as_str()
     }
 
     /// Whether the entry records a refusal or a failure. Such entries are limited per person and
@@ -155,34 +211,36 @@ impl Draft {
     /// Whether the entry is recorded even on a full disk: sign-ins, revocations, outcomes of
     /// running changes, everything that frees space, and stopping what would go on once there is space.
     pub(super) fn is_essential(&self) -> bool {
-        const ACTIONS: &[&str] = &[
-            "sign_in",
-            "sign_out",
-            "session_ended",
-            "session_renewed",
-            "identity_changed",
-            "break_glass_link",
-            "break_glass_sign_in",
-            "link_created",
-            "password_set",
-            "step_up",
-            "account_disabled",
-            "token_revoked",
-            "passkey_removed",
-            "audit_acknowledged",
-            "audit_key_renewed",
-            "change_cancelled",
-            "change_wait_cancelled",
-            "plan_cancelled",
-            "plan_paused",
-            "plan_withdrawn",
-            "policy_paused",
+        const ACTIONS: &[AuditAction] = &[
+            AuditAction::SignIn,
+            AuditAction::SignOut,
+            AuditAction::SessionEnded,
+            AuditAction::SessionRenewed,
+            AuditAction::IdentityChanged,
+            AuditAction::BreakGlassLink,
+            AuditAction::BreakGlassSignIn,
+            AuditAction::LinkCreated,
+            AuditAction::PasswordSet,
+            AuditAction::StepUp,
+            AuditAction::AccountDisabled,
+            AuditAction::TokenRevoked,
+            AuditAction::PasskeyRemoved,
+            AuditAction::AuditAcknowledged,
+            AuditAction::AuditKeyRenewed,
+            AuditAction::ChangeCancelled,
+            AuditAction::ChangeWaitCancelled,
+            AuditAction::PlanCancelled,
+            AuditAction::PlanPaused,
+            AuditAction::PlanWithdrawn,
+            AuditAction::PolicyPaused,
         ];
+        let action = self.action.known();
         let by_console = self.kind != EntryKind::Intent && self.actor.means == AuthMethod::Console;
         self.kind == EntryKind::Outcome
             || self.intent_seq.is_some()
-            || matches!(self.action.as_str(), "denied" | "plan_denied")
-            || (!self.is_refusal() && (by_console || ACTIONS.contains(&self.action.as_str())))
+            || matches!(action, Some(AuditAction::Denied | AuditAction::PlanDenied))
+            || (!self.is_refusal()
+                && (by_console || action.is_some_and(|action| ACTIONS.contains(&action))))
     }
 
     /// Approximate size in the log, indexes included.
@@ -196,7 +254,6 @@ impl Draft {
 
     /// Truncates all texts and escapes control characters, as they are stored.
     pub(super) fn escaped(mut self) -> Self {
-        self.action = escape::text(&self.action, MAX_TEXT);
         self.actor = escape::actor(self.actor);
         self.source = escape::source(self.source);
         // It is in an index, and PostgreSQL refuses index rows of more than 2,704 bytes.
@@ -240,8 +297,8 @@ impl Draft {
             schema: Some(SCHEMA),
             writer: Some(env!("CARGO_PKG_VERSION").to_owned()),
             mapping_version: None,
-            severity: Some(Entry::severity_of(self.outcome, &self.action).to_owned()),
-            category: Some(Entry::category_of(self.kind, &self.action).to_owned()),
+            severity: Some(EntrySeverity::of(self.outcome, self.action.known()).to_string()),
+            category: Some(EntryCategory::of(self.kind, self.action.known()).to_string()),
             id: None,
             took_ms: None,
             clock_synced: None,
@@ -249,7 +306,7 @@ impl Draft {
             seq,
             time,
             kind: self.kind,
-            action: self.action,
+            action: self.action.0,
             actor: self.actor,
             source: self.source,
             cluster: self.cluster,
@@ -303,7 +360,8 @@ mod tests {
         // PostgreSQL would compress a text that repeats itself.
         let letter = |number: u32| char::from_u32(0x4e00 + number * 7_919 % 20_000).unwrap();
         let long: String = (0..2_000).map(letter).collect();
-        let mut draft = Draft::refusal(&test_log::operator(), "read_audit", "No.").naming(&long);
+        let mut draft =
+            Draft::refusal(&test_log::operator(), AuditAction::ReadAudit, "No.").naming(&long);
         draft.cluster = Some(long.into());
         log.append(draft).await.unwrap();
     }

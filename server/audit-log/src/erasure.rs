@@ -13,11 +13,18 @@ use crate::{
 
 const MIN_REASON_LENGTH: usize = 3;
 
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ErasedPerson {
+    pub issuer: String,
+    pub subject: String,
+    pub name: String,
+}
+
 /// Preview of an erasure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ErasurePreview {
-    /// Whose keys would be destroyed: issuer, subject, name.
-    pub people: Vec<(String, String, String)>,
+    /// Whose keys would be destroyed.
+    pub people: Vec<ErasedPerson>,
     /// Number of entries in which something would become unreadable.
     pub entries: u64,
     /// The first of these entries that is on hold. A hold blocks the erasure.
@@ -38,7 +45,8 @@ impl ErasurePreview {
 /// `NotFound`, `Invalid` as in [`erase`]; `Read`.
 pub async fn preview(
     log: &Log,
-    (subject, name): (Option<&str>, Option<&str>),
+    subject: Option<&str>,
+    name: Option<&str>,
 ) -> Result<ErasurePreview, LogError> {
     let (target, identifier) = parse_target(subject, name)?;
     let ids = key_ids_of(log, &target, identifier).await?;
@@ -46,7 +54,11 @@ pub async fn preview(
     Ok(ErasurePreview {
         people: named
             .into_iter()
-            .map(|it| (it.issuer, it.subject, it.name))
+            .map(|person| ErasedPerson {
+                issuer: person.issuer,
+                subject: person.subject,
+                name: person.name,
+            })
             .collect(),
         entries: people::entries_under(&log.read, &ids).await?,
         held: held_under(log, &ids).await?,
@@ -59,7 +71,8 @@ pub async fn preview(
 /// As in [`erase`]; `Invalid` also for a reason that is missing or unreadable.
 pub async fn check(
     log: &Log,
-    (subject, name): (Option<&str>, Option<&str>),
+    subject: Option<&str>,
+    name: Option<&str>,
     reason: &str,
 ) -> Result<(), LogError> {
     let (target, identifier) = parse_target(subject, name)?;
@@ -85,7 +98,8 @@ pub async fn check(
 /// or if a hold on an entry that names the person blocks it; `Unavailable`.
 pub async fn erase(
     log: &Log,
-    (subject, name): (Option<&str>, Option<&str>),
+    subject: Option<&str>,
+    name: Option<&str>,
     draft: Draft,
 ) -> Result<Erasure, LogError> {
     let (target, identifier) = parse_target(subject, name)?;
@@ -149,6 +163,8 @@ fn parse_target<'a>(
 mod tests {
     #![allow(clippy::unwrap_used)]
 
+    use quorate_model::audit::AuditAction;
+
     use super::*;
     use crate::{holds, test_log};
 
@@ -157,20 +173,21 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let log = test_log::open(directory.path()).await;
         let machine = test_log::operator();
-        let made = Draft::access(&machine, "account_created", "Created.").of_account("carlotta");
+        let made =
+            Draft::access(&machine, AuditAction::AccountCreated, "Created.").of_account("carlotta");
         log.append(made).await.unwrap();
-        let hold = holds::add(&log, &machine, (None, None), "case 12");
+        let hold = holds::add(&log, &machine, None, None, "case 12");
         let hold = hold.await.unwrap();
-        let carlotta = (None, Some("carlotta"));
-        let draft = || Draft::access(&machine, "audit_person_erased", "Destroyed.");
-        let held = erase(&log, carlotta, draft()).await;
+        let carlotta = Some("carlotta");
+        let draft = || Draft::access(&machine, AuditAction::AuditPersonErased, "Destroyed.");
+        let held = erase(&log, None, carlotta, draft()).await;
         assert!(matches!(held, Err(LogError::Invalid { .. })), "{held:?}");
-        assert_eq!(preview(&log, carlotta).await.unwrap().people.len(), 1);
+        assert_eq!(preview(&log, None, carlotta).await.unwrap().people.len(), 1);
         let released = holds::release(&log, &machine, &hold.id, "closed");
         released.await.unwrap();
-        let erased = erase(&log, carlotta, draft()).await.unwrap();
+        let erased = erase(&log, None, carlotta, draft()).await.unwrap();
         assert_eq!(erased.keys, 1);
-        let again = erase(&log, carlotta, draft()).await;
+        let again = erase(&log, None, carlotta, draft()).await;
         assert!(matches!(again, Err(LogError::NotFound { .. })), "{again:?}");
     }
 }

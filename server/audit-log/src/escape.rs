@@ -132,7 +132,9 @@ mod tests {
     fn rejects_text_with_bidi_or_control_characters() {
         assert!(readable("reason", "disk is broken – nœud 3", 500).is_ok());
         for (text, named) in [("a\u{202e}b", "U+202E"), ("a\nb", "U+000A")] {
-            let error = readable("reason", text, 500).err().map(|it| it.to_string());
+            let error = readable("reason", text, 500)
+                .err()
+                .map(|error| error.to_string());
             assert!(error.is_some_and(|error| error.contains(named)), "{named}");
         }
         assert!(readable("ticket", "12345", 4).is_err());

@@ -11,16 +11,20 @@ use quorate_audit_verify::{
     checkpoint::Signed, manifest::hex, note::verifier_keys, personal::People, tree::Hash,
 };
 use quorate_database::Pool;
-use quorate_model::{Operator, audit::Filter};
+use quorate_model::{
+    Operator,
+    audit::{AuditAction, Filter},
+};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{Semaphore, mpsc};
 
 pub use self::format::Format;
-use self::writing::Plan;
-use super::{Draft, Log, trouble::Trouble};
+use self::writing::ExportPlan;
+use super::{Draft, Log};
 use crate::{
     LogError,
+    error::Trouble,
     tables::{
         checkpoints::{self, StoredCheckpoint},
         entries, people, removals,
@@ -28,7 +32,6 @@ use crate::{
 };
 
 mod format;
-mod package;
 mod writing;
 
 /// Entries per read.
@@ -101,7 +104,7 @@ pub async fn create(
 #[must_use]
 pub fn draft(operator: &Operator, format: Format, filter: &Filter, export: &Export) -> Draft {
     let text = exported(format, filter, export);
-    let mut draft = Draft::access(operator, "audit_exported", text).of_filter(filter);
+    let mut draft = Draft::access(operator, AuditAction::AuditExported, text).of_filter(filter);
     draft.sent = sent(format, filter, export);
     draft
 }
@@ -143,7 +146,7 @@ impl Log {
             doing: "writing an export",
         })?;
         let removed = removed(&self.read, stored.size).await?;
-        self.export_after(removed, options, (filter, stored), people)
+        self.export_after(removed, options, filter, stored, people)
             .await
     }
 
@@ -153,27 +156,30 @@ impl Log {
         &self,
         mut removed: Vec<Hash>,
         options: &ExportOptions,
-        what: (&Filter, &StoredCheckpoint),
+        filter: &Filter,
+        stored: &StoredCheckpoint,
         people: Option<People>,
     ) -> Result<Export, LogError> {
         for _ in 0..MAX_RESTARTS {
             let gone = removed.len();
             let made = self
-                .export_once(removed, options, what, people.clone())
+                .export_once(removed, options, filter, stored, people.clone())
                 .await;
-            removed = self::removed(&self.read, what.1.size).await?;
+            removed = self::removed(&self.read, stored.size).await?;
             if made.is_ok() || removed.len() == gone {
                 return made;
             }
         }
-        self.export_once(removed, options, what, people).await
+        self.export_once(removed, options, filter, stored, people)
+            .await
     }
 
     async fn export_once(
         &self,
         removed: Vec<Hash>,
         options: &ExportOptions,
-        (filter, stored): (&Filter, &StoredCheckpoint),
+        filter: &Filter,
+        stored: &StoredCheckpoint,
         people: Option<People>,
     ) -> Result<Export, LogError> {
         let read = &self.read;
@@ -183,7 +189,7 @@ impl Log {
         let conditions = filter_value(filter).to_string();
         let copies = checkpoints::copies(read).await?.into_iter();
         let copy = |(name, entries, at)| CheckpointCopy { name, entries, at };
-        let plan = Plan {
+        let plan = ExportPlan {
             options: options.clone(),
             stem: stem(stored.size, &conditions),
             filter: filter.clone(),
@@ -208,7 +214,7 @@ impl Log {
         let only = !options.format.needs_all_entries();
         let mut after = 0;
         loop {
-            let run = entries::run_matched(read, (filter, only), after, size, RUN).await?;
+            let run = entries::run_matched(read, filter, only, after, size, RUN).await?;
             let Some((last, _, _)) = run.last() else {
                 break;
             };
@@ -310,6 +316,7 @@ mod tests {
 
     use super::*;
     use crate::{
+        ActionName,
         retention::{self, Retention},
         test_log,
     };
@@ -337,15 +344,49 @@ mod tests {
         assert!(before.is_empty());
         let options = Format::Bundle.into();
         let everything = Filter::default();
-        let what = (&everything, &stored);
-        let once = log.export_once(before.clone(), &options, what, None).await;
+        let once = log
+            .export_once(before.clone(), &options, &everything, &stored, None)
+            .await;
         assert!(once.is_err(), "what it knew is no more so");
-        let export = log.export_after(before, &options, what, None);
+        let export = log.export_after(before, &options, &everything, &stored, None);
         let export = export.await.unwrap();
         let report = verify::bundle(export.content, TrustedInputs::default()).unwrap();
         assert!(report.holds(), "{report}");
         assert_eq!((report.size, report.hidden), (600, 512));
         assert_eq!(report.shown, 88);
+    }
+
+    #[tokio::test]
+    async fn unknown_action_is_read_verified_and_exported() {
+        let directory = tempfile::tempdir().unwrap();
+        let log = test_log::open(directory.path()).await;
+        let mut newer = log
+            .append(Draft::console(AuditAction::Started, "Started."))
+            .await
+            .unwrap();
+        newer.action = "of_a_newer_version".to_owned();
+        let draft = Draft::refusal(&test_log::operator(), ActionName::of(&newer), "No.");
+        assert_eq!(log.append(draft).await.unwrap().known_action(), None);
+        log.check().await.unwrap();
+        assert!(log.shared.latch().is_none());
+
+        for format in Format::ALL {
+            let export = create(&log, &format.into(), &Filter::default(), None)
+                .await
+                .unwrap();
+            assert_eq!(export.entries, 2, "{format:?}");
+            match format {
+                Format::Bundle => {
+                    let report = verify::bundle(export.content, TrustedInputs::default()).unwrap();
+                    assert!(report.holds(), "{report}");
+                }
+                Format::Jsonl | Format::Csv | Format::Ocsf => {
+                    let text = std::io::read_to_string(export.content).unwrap();
+                    assert!(text.contains(&newer.action), "{text}");
+                }
+                Format::Pdf | Format::Zip => {}
+            }
+        }
     }
 
     #[tokio::test]
@@ -357,8 +398,9 @@ mod tests {
         stored.size -= 1;
         let options = Format::Bundle.into();
         let everything = Filter::default();
-        let what = (&everything, &stored);
-        let made = log.export_after(all, &options, what, None).await;
+        let made = log
+            .export_after(all, &options, &everything, &stored, None)
+            .await;
         assert!(matches!(made, Err(LogError::Unavailable { .. })));
     }
 }

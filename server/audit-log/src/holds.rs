@@ -1,20 +1,23 @@
 //! Holds: while a hold is on a period, its entries are neither removed nor made unreadable.
 
-use quorate_model::{Operator, Timestamp, audit::Entry};
+use quorate_model::{
+    Operator, Timestamp,
+    audit::{AuditAction, Entry},
+};
 use serde_json::json;
 
 use super::{
     Draft, Log,
     writer::{HoldChange, Order},
 };
-pub use crate::tables::removals::Hold;
+pub use crate::tables::removals::RetentionHold;
 use crate::{LogError, escape, tables::removals};
 
 /// The current holds.
 ///
 /// # Errors
 /// `Read`.
-pub async fn list(log: &Log) -> Result<Vec<Hold>, LogError> {
+pub async fn list(log: &Log) -> Result<Vec<RetentionHold>, LogError> {
     Ok(removals::holds(&log.read).await?)
 }
 
@@ -25,9 +28,10 @@ pub async fn list(log: &Log) -> Result<Vec<Hold>, LogError> {
 pub async fn add(
     log: &Log,
     operator: &Operator,
-    (from, to): (Option<Timestamp>, Option<Timestamp>),
+    from: Option<Timestamp>,
+    to: Option<Timestamp>,
     reason: &str,
-) -> Result<Hold, LogError> {
+) -> Result<RetentionHold, LogError> {
     let reason = reason.trim();
     if reason.is_empty() {
         return Err(LogError::invalid(
@@ -42,7 +46,7 @@ pub async fn add(
             "Give an end after the start, or no end.",
         ));
     }
-    let hold = Hold {
+    let hold = RetentionHold {
         id: uuid::Uuid::now_v7().to_string(),
         from,
         to,
@@ -50,7 +54,7 @@ pub async fn add(
         since: log.now(),
     };
     let text = "Added a hold: the entries are exempt from retention.";
-    let mut draft = Draft::access(operator, "audit_hold_added", text);
+    let mut draft = Draft::access(operator, AuditAction::AuditHoldAdded, text);
     draft.sent = json!({ "hold": hold.id, "from": from, "to": to });
     draft.reason = Some(hold.reason.clone());
     change(log, HoldChange::Add(hold.clone()), draft).await?;
@@ -73,7 +77,7 @@ pub async fn release(
     }
     escape::readable("reason", reason.trim(), escape::MAX_TEXT)?;
     let text = "Released a hold on entries.";
-    let mut draft = Draft::access(operator, "audit_hold_released", text);
+    let mut draft = Draft::access(operator, AuditAction::AuditHoldReleased, text);
     draft.sent = json!({ "hold": id });
     draft.reason = Some(reason.trim().to_owned()).filter(|reason| !reason.is_empty());
     let release = HoldChange::Release(id.to_owned());

@@ -6,8 +6,8 @@ use quorate_database::Lease;
 use quorate_model::audit::{Entry, EntryKind};
 use tokio::time::Instant;
 
-use super::{Draft, Log, trouble::Trouble};
-use crate::LogError;
+use super::{Draft, Log};
+use crate::{LogError, error::Trouble};
 
 /// First delay between retries of an outcome: the change has happened, so it must be recorded.
 const RETRY_FIRST: Duration = Duration::from_millis(100);
@@ -56,7 +56,10 @@ impl Log {
         self.require_active()?;
         draft.kind = EntryKind::Intent;
         let entry = self.append(draft).await?;
-        let lease = self.database.as_ref().and_then(|it| it.lease.clone());
+        let lease = self
+            .database
+            .as_ref()
+            .and_then(|database| database.lease.clone());
         Ok(Intent {
             seq: entry.seq,
             lease,

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use quorate_audit_verify::note::SigningKey;
 use quorate_model::Secret;
 
-use super::trouble::Trouble;
+use crate::error::Trouble;
 
 pub const KEY_FILE: &str = "audit.key";
 const HEAD: &str = "# Private keys that sign Quorate's audit log. Keep a copy in a safe place.\n";

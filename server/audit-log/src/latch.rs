@@ -12,11 +12,11 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_database::{Connection, Query, StateFiles, to_json};
+use quorate_database::{Connection, Document as _, Query, StateFiles};
 use quorate_model::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{Log, json_file::write_json, tables::acknowledgements, trouble::Trouble};
+use crate::{Log, error::Trouble, tables::acknowledgements};
 
 pub const FILE: &str = "audit-latch.json";
 
@@ -135,7 +135,7 @@ impl LatchFile {
 
     /// If this fails, the latch still works in memory.
     fn write(&self, latch: &Latch) {
-        if let Err(error) = write_json(&self.path, latch) {
+        if let Err(error) = latch.write_to(&self.path) {
             tracing::error!(%error, "{} cannot be written", self.path.display());
         }
     }
@@ -154,15 +154,21 @@ impl LatchFile {
             return Ok(None);
         }
         let all = acknowledgements::all(connection).await?;
-        let is_open = |latch: &Latch| !all.iter().any(|it| it.since == latch.since);
-        let open = saved.iter().chain(&own).filter(|it| is_open(it));
+        let is_open = |latch: &Latch| {
+            !all.iter()
+                .any(|acknowledgement| acknowledgement.since == latch.since)
+        };
+        let open = saved.iter().chain(&own).filter(|latch| is_open(latch));
         let Some(merged) = open.cloned().reduce(Latch::merged) else {
             return Ok(None);
         };
         if own.as_ref() != Some(&merged) {
             self.set(merged.clone());
         }
-        let content = to_json(&merged)?.into_bytes();
+        let content = merged
+            .encode()
+            .map_err(|error| sqlx::Error::Encode(error.into()))?
+            .into_bytes();
         Ok((saved != Some(merged)).then(|| StateFiles::replace_row(FILE, content)))
     }
 }
@@ -203,14 +209,14 @@ pub fn mark_restored(directory: &Path, at: Timestamp, now: Timestamp) -> std::io
     if let Some(earlier) = file.get() {
         latch = latch.merged(earlier);
     }
-    write_json(&file.path, &latch)
+    latch.write_to(&file.path)
 }
 
 /// An unreadable file keeps the latch set.
 fn read(bytes: &[u8]) -> Latch {
-    serde_json::from_slice(bytes).unwrap_or_else(|_| Latch {
+    Latch::decode(bytes).unwrap_or_else(|error| Latch {
         since: Timestamp::from_unix_ms(0),
-        found: BTreeMap::from([(FILE.to_owned(), format!("{FILE} cannot be read"))]),
+        found: BTreeMap::from([(FILE.to_owned(), format!("{FILE} cannot be read ({error})"))]),
         evidence: BTreeSet::new(),
         is_restore: true,
     })

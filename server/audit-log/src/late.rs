@@ -1,10 +1,9 @@
 //! Entries that reached the disk after their caller had timed out. The caller did not act on them,
 //! and the log must not suggest that it did.
 
-use quorate_domain::approval;
-use quorate_model::audit::{Entry, EntryKind, Outcome};
+use quorate_model::audit::{AuditAction, Entry, EntryKind, Outcome};
 
-use super::{Draft, writer::Reply};
+use super::{ActionName, Draft, writer::Reply};
 
 /// Sends the entry to the caller. If the caller has given up, returns the entry to record about
 /// that.
@@ -20,7 +19,10 @@ fn too_late(entry: &Entry) -> Option<Draft> {
         EntryKind::Intent => EntryKind::Outcome,
         kind if entry.outcome == Some(Outcome::Succeeded) && entry.intent_seq.is_none() => kind,
         kind if entry.outcome == Some(Outcome::Refused)
-            && approval::ended_by(&entry.action).is_some() =>
+            && entry
+                .known_action()
+                .and_then(AuditAction::request_end)
+                .is_some() =>
         {
             kind
         }
@@ -29,7 +31,7 @@ fn too_late(entry: &Entry) -> Option<Draft> {
     let text = "Nothing was sent, because this was recorded too late.";
     let mut draft = Draft::new(
         kind,
-        &entry.action,
+        ActionName::of(entry),
         entry.actor.clone(),
         entry.source.clone(),
         text,
@@ -51,7 +53,7 @@ mod tests {
     use super::*;
 
     fn entry(kind: EntryKind, outcome: Option<Outcome>) -> Entry {
-        let mut draft = Draft::console("promote", "A text.");
+        let mut draft = Draft::console(AuditAction::Promote, "A text.");
         draft.kind = kind;
         draft.outcome = outcome;
         draft.finish(7, Timestamp::from_unix_ms(0), 0)
@@ -77,7 +79,7 @@ mod tests {
             }
         }
         let mut denied = entry(EntryKind::Refusal, Some(Outcome::Refused));
-        denied.action = "denied".to_owned();
+        denied.action = AuditAction::Denied.to_string();
         let late = too_late(&denied).map(|draft| (draft.intent_seq, draft.outcome));
         assert_eq!(late, Some((Some(7), Some(Outcome::Failed))));
         let (reply, _waiting) = tokio::sync::oneshot::channel();

@@ -19,12 +19,13 @@ use tokio::{
 };
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
+use crate::wal_checkpoint::file_identity;
+
 mod beginning;
 mod check;
-pub mod clock;
-mod copied;
 pub mod copies;
 mod deletion;
+mod documents;
 mod draft;
 pub mod erasure;
 mod error;
@@ -32,11 +33,9 @@ pub mod escape;
 pub mod export;
 pub mod holds;
 mod intents;
-mod json_file;
 mod keys;
 mod latch;
 mod late;
-mod log_issues;
 mod opening;
 pub mod proofs;
 pub mod reading;
@@ -45,42 +44,40 @@ pub mod retention;
 mod sealing;
 mod shared;
 pub mod signing_keys;
-mod standing;
+mod status;
 mod tables;
 #[cfg(test)]
 mod test_log;
 mod tree;
-mod trouble;
 mod verification;
 mod wal_checkpoint;
 mod witness;
 mod writer;
 
 pub use beginning::{PreviousRun, Signatures};
-use clock::Clock;
-pub use copied::verify_copied_entries;
 use deletion::ClockCheck;
-pub use deletion::DeletionPermit;
-pub use draft::{Draft, console, nobody};
-pub use error::LogError;
+pub use deletion::{ClockDoubt, DeletionPermit};
+pub use draft::{ActionName, Draft, console, nobody};
+pub use error::{LogError, describe};
 pub use intents::Intent;
 pub use keys::KEY_FILE;
 use keys::KeyFile;
 pub use latch::{FILE as LATCH_FILE, mark_restored};
-pub use log_issues::LogIssue;
 use opening::{open_file, open_in_postgres};
+use quorate_clock::Clock;
 use sealing::IdentityKeys;
 use shared::Shared;
+pub use status::LogIssue;
 pub use tables::SCHEMA;
 use tables::{
     acknowledgements,
     checkpoints::{self, StoredCheckpoint},
 };
-pub use trouble::describe;
-pub use verification::{people, verify_connected_log, verify_log};
+pub use verification::{people, verify_connected_log, verify_copied_entries, verify_log};
 use witness::Witness;
 pub use witness::{check_signing_key, follow_as_standby};
-use writer::{IntentClock, LogFiles, Order, Reply, Signing, Writer};
+pub use writer::Signing;
+use writer::{IntentClock, LogFiles, Order, Reply, Writer};
 
 /// The log in the data directory, with SQLite.
 pub const AUDIT_FILE: &str = "quorate-audit.db";
@@ -127,27 +124,22 @@ pub struct Log {
 }
 
 impl Log {
-    /// Opens the log in `directory` or in `database` (creates and migrates it if needed) and starts its writer. With
-    /// `is_command`, that is, in a command that may run next to the server, every entry is signed
-    /// at once. Background tasks end when `stopping` is cancelled.
+    /// Opens the log in `directory` or in `database` (creates and migrates it if needed) and starts its writer.
+    /// Background tasks end when `stopping` is cancelled.
     ///
     /// # Errors
     /// `Unavailable`.
     pub async fn open(
-        (directory, database): (&Path, Option<SharedDatabase>),
+        directory: &Path,
+        database: Option<SharedDatabase>,
         clock: Arc<Clock>,
         reserve: Arc<Reserve>,
         stopping: CancellationToken,
-        is_command: bool,
+        signing: Signing,
     ) -> Result<Self, LogError> {
         let file = directory.join(AUDIT_FILE);
         let opening = LogError::unavailable;
         let shared = Arc::new(Shared::of(directory, Arc::clone(&clock)));
-        let signing = if is_command {
-            Signing::AtOnce
-        } else {
-            Signing::EverySecond
-        };
         let keys = KeyFile::of(directory);
         let opened = match &database {
             Some(database) => open_in_postgres(directory, database, &shared).await,
@@ -166,9 +158,9 @@ impl Log {
         let files = StateFiles::new(directory, database.clone());
         let clock_check = ClockCheck::open(files.clone(), Arc::clone(&clock), &read).await;
         let clock_check = Arc::new(clock_check.map_err(opening)?);
-        shared.set_file(writer::identity(&file));
+        shared.set_file(file_identity(&file));
         let (grown, growing) = watch::channel(0);
-        if !is_command && database.is_none() {
+        if signing == Signing::EverySecond && database.is_none() {
             let move_wal = wal_checkpoint::run(file.clone(), growing, Arc::clone(&shared));
             tokio::spawn(move_wal);
         }
@@ -269,7 +261,7 @@ impl Log {
     async fn append_or_warn(&self, draft: Draft) {
         let action = draft.action.clone();
         if let Err(error) = self.append(draft).await {
-            tracing::error!(%error, action, "cannot record the status of a background task");
+            tracing::error!(%error, action = action.as_str(), "cannot record the status of a background task");
         }
     }
 
@@ -327,7 +319,10 @@ impl Log {
             return false;
         };
         let all = acknowledgements::all(&self.read).await.unwrap_or_default();
-        if !all.iter().any(|it| it.since == latch.since) {
+        if !all
+            .iter()
+            .any(|acknowledgement| acknowledgement.since == latch.since)
+        {
             return true;
         }
         // A command has acknowledged it. The writer releases the latch when it next uses the log.
@@ -341,7 +336,9 @@ impl Log {
     /// `Read`.
     pub async fn has_acknowledgement_after(&self, seq: u64) -> Result<bool, LogError> {
         let all = acknowledgements::all(&self.read).await?;
-        Ok(all.iter().any(|it| it.entry > seq))
+        Ok(all
+            .iter()
+            .any(|acknowledgement| acknowledgement.entry > seq))
     }
 
     /// Acknowledges [`Log::suspicion`]. `draft` is the first entry that is signed

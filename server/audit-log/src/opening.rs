@@ -6,12 +6,8 @@ use std::{path::Path, sync::Arc};
 use quorate_database::{Connection, Pool, SharedDatabase, sqlite};
 
 use crate::{
-    SCHEMA,
-    keys::KeyFile,
-    shared::Shared,
-    trouble::Trouble,
-    witness::Witness,
-    writer::{self, Signing},
+    SCHEMA, error::Trouble, keys::KeyFile, shared::Shared, witness::Witness, writer,
+    writer::Signing,
 };
 
 type Opened = (Option<Connection>, Pool);

@@ -9,9 +9,10 @@ use quorate_audit_verify::{
 };
 use quorate_database::Pool;
 
-use super::{Log, trouble::Trouble};
+use super::Log;
 use crate::{
     LogError,
+    error::Trouble,
     tables::{checkpoints, entries, removals},
 };
 

@@ -8,19 +8,19 @@ use parking_lot::Mutex;
 use quorate_audit_report::Language;
 use quorate_model::{
     Timestamp,
-    audit::{Filter, Outcome, ReportStatus},
+    audit::{AuditAction, Filter, Outcome, ReportStatus},
 };
 use quorate_schedule::{Schedule, was_clock_wrong};
 use serde_json::json;
 
-use self::state::{PlanState, ReportStates};
+use self::state::{ReportState, ReportStates};
 use crate::{
     Draft, Log, LogError,
     export::{self, ExportOptions, Format},
 };
 
 mod delivery;
-mod outbox;
+pub(crate) mod outbox;
 pub(crate) mod state;
 
 pub(super) use delivery::DeliveryStatuses;
@@ -85,8 +85,10 @@ async fn create(
     let pending = outbox::write(
         data.clone(),
         plan.deliver_to.clone(),
-        (plan.name.clone(), due),
-        (file.clone(), plan.format.media()),
+        plan.name.clone(),
+        due,
+        file.clone(),
+        plan.format.media(),
         &made,
     );
     let pending = pending.await?;
@@ -95,7 +97,7 @@ async fn create(
         plan.name,
         due.in_words()
     );
-    let mut draft = Draft::console("audit_report_made", text).of_filter(&filter);
+    let mut draft = Draft::console(AuditAction::AuditReportMade, text).of_filter(&filter);
     if let Some(fields) = sent.as_object_mut() {
         fields.insert("report".to_owned(), json!(plan.name));
         fields.insert("file".to_owned(), json!(file));
@@ -143,10 +145,10 @@ async fn create_due_report(
     let Some(made) = states.of(&plan.name) else {
         // The first report is due at the next scheduled time; the plan does not cover the time
         // before it.
-        return states.put(&plan.name, PlanState::since(due)).await.err();
+        return states.put(&plan.name, ReportState::since(due)).await.err();
     };
     if was_clock_wrong(made.up_to, log.now()) {
-        let restarted = PlanState {
+        let restarted = ReportState {
             up_to: due,
             ..made.clone()
         };
@@ -160,7 +162,7 @@ async fn create_due_report(
         Ok(file) => file,
         Err(error) => return Some(error_chain(&error)),
     };
-    let made = PlanState {
+    let made = ReportState {
         up_to: due,
         newest: Some((due, file)),
     };
@@ -190,11 +192,11 @@ async fn record_transition(
         Some(error) if !was_failing => {
             failing.insert(plan.name.clone());
             let text = format!("Cannot create the report {}: {error}.", plan.name);
-            Draft::console("audit_report_failed", text).with_outcome(Outcome::Failed)
+            Draft::console(AuditAction::AuditReportFailed, text).with_outcome(Outcome::Failed)
         }
         None if failing.remove(&plan.name) => {
             let text = format!("The report {} can be created again.", plan.name);
-            Draft::console("audit_report_restored", text)
+            Draft::console(AuditAction::AuditReportRestored, text)
         }
         _ => return,
     };

@@ -13,7 +13,7 @@ use std::{
 use quorate_audit_verify::{manifest::hex, personal::People, tree::BLOCK};
 use quorate_model::{
     Timestamp,
-    audit::{Filter, Outcome},
+    audit::{AuditAction, Filter, Outcome},
 };
 use serde_json::{Value, json};
 
@@ -65,7 +65,7 @@ pub async fn remove_old(
         sent = log.archived(folder, upto, sent).await?;
     }
     let text = format!("Deleted all entries up to {upto}, as the retention rules require.");
-    let mut draft = Draft::console("audit_entries_removed", text);
+    let mut draft = Draft::console(AuditAction::AuditEntriesRemoved, text);
     draft.sent = sent;
     draft.outcome = Some(Outcome::Succeeded);
     let draft = Box::new(draft);
@@ -176,7 +176,7 @@ async fn run(log: Log, retention: Retention) {
             tracing::error!(%error, "cannot remove old entries of the audit log");
             if !failing {
                 let text = format!("Cannot delete old entries: {error}.");
-                let draft = Draft::console("audit_removal_failed", text);
+                let draft = Draft::console(AuditAction::AuditRemovalFailed, text);
                 log.append_or_warn(draft.with_outcome(Outcome::Failed))
                     .await;
             }
@@ -210,7 +210,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let log = open(directory.path()).await;
         fill(&log, 300).await;
-        let intent = log.begin(Draft::console("promote", "Promote."));
+        let intent = log.begin(Draft::console(AuditAction::Promote, "Promote."));
         let intent = intent.await.unwrap();
         assert_eq!(intent.seq(), 301);
         fill(&log, 400).await;
@@ -218,7 +218,7 @@ mod tests {
             .removable(&RETENTION, after_retention(&log).await.now())
             .await;
         assert_eq!(upto.unwrap(), Some(256));
-        let mut outcome = Draft::console("promote", "Done.");
+        let mut outcome = Draft::console(AuditAction::Promote, "Done.");
         outcome.kind = EntryKind::Outcome;
         outcome.intent_seq = Some(301);
         outcome.outcome = Some(Outcome::Succeeded);
@@ -238,7 +238,7 @@ mod tests {
 
     /// Records a removal that was decided a moment ago.
     async fn declared(log: &Log, upto: u64) -> Result<Entry, LogError> {
-        let mut draft = Draft::console("audit_entries_removed", "Removed.");
+        let mut draft = Draft::console(AuditAction::AuditEntriesRemoved, "Removed.");
         draft.sent = json!({});
         let draft = Box::new(draft);
         log.order(|reply| Order::Remove { upto, draft, reply })
@@ -256,19 +256,19 @@ mod tests {
         let log = open(directory.path()).await;
         let operator = operator();
         fill(&log, 600).await;
-        let hold = holds::add(&log, &operator, (None, None), "case 12").await;
+        let hold = holds::add(&log, &operator, None, None, "case 12").await;
         assert!(declared(&log, 512).await.is_err(), "it is held by now");
         let id = hold.unwrap().id;
         holds::release(&log, &operator, &id, "").await.unwrap();
         declared(&log, 512).await.unwrap();
         assert!(block_removed(&log).await);
-        let hold = holds::add(&log, &operator, (None, None), "case 13").await;
+        let hold = holds::add(&log, &operator, None, None, "case 13").await;
         assert!(!block_removed(&log).await);
         let id = hold.unwrap().id;
         let report = verify_log(directory.path(), TrustedInputs::default()).await;
         let report = report.unwrap();
         assert!(report.holds(), "{report}");
-        assert_eq!(report.removed.map(|it| it.upto), Some(256));
+        assert_eq!(report.removed.map(|removal| removal.upto), Some(256));
         holds::release(&log, &operator, &id, "").await.unwrap();
         assert!(block_removed(&log).await);
         assert!(!block_removed(&log).await, "no more was declared");
@@ -287,7 +287,7 @@ mod tests {
             .await
             .unwrap();
         assert!(report.holds(), "{report}");
-        assert_eq!(report.removed.map(|it| it.upto), Some(256));
+        assert_eq!(report.removed.map(|removal| removal.upto), Some(256));
         let log = open(directory.path()).await;
         fill(&log, 1).await;
         let none = remove_old(&log, &RETENTION, &log.deletion_permit().await.unwrap()).await;
@@ -296,7 +296,7 @@ mod tests {
             .await
             .unwrap();
         assert!(report.holds(), "{report}");
-        assert_eq!(report.removed.map(|it| it.upto), Some(512));
+        assert_eq!(report.removed.map(|removal| removal.upto), Some(512));
         log.check().await.unwrap();
         assert!(log.shared.latch().is_none());
     }

@@ -11,16 +11,18 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_clock::Clock;
 use quorate_model::{Timestamp, audit::CopyStatus};
 use tokio::sync::watch;
 
 use super::{
     copies::AuditSink,
     latch::{Latch, LatchFile},
-    trouble::{self, Trouble},
-    wal_checkpoint::{MAX_WAL_PAGES, WalProgress},
 };
-use crate::{clock::Clock, tables::checkpoints::StoredCheckpoint};
+use crate::{error, error::Trouble, tables::checkpoints::StoredCheckpoint};
+
+/// WAL pages beyond which the writer moves them itself: 64 MB.
+const MAX_WAL_PAGES: i64 = 16 * 1_024;
 
 /// One instance per log and process.
 pub(super) struct Shared {
@@ -44,7 +46,7 @@ struct State {
     file: Option<(u64, u64)>,
     /// When another file at the log's path was last opened.
     reopened: Option<Instant>,
-    copies: BTreeMap<String, CopyState>,
+    copies: BTreeMap<String, CopyProgress>,
     /// Recent readers of the log, and when their reading was recorded.
     readers: BTreeMap<String, Timestamp>,
     /// When all entries were last compared with their hashes, without a difference.
@@ -62,7 +64,7 @@ pub(super) struct Lag {
 }
 
 #[derive(Clone, Default)]
-struct CopyState {
+struct CopyProgress {
     /// Label without confidential data.
     label: String,
     reaches: u64,
@@ -76,7 +78,7 @@ struct CopyState {
     behind_since: Option<(u64, Timestamp)>,
 }
 
-impl CopyState {
+impl CopyProgress {
     /// Lag compared with a log that is signed over `signed` entries.
     fn lag(&mut self, signed: u64, now: Timestamp) -> Lag {
         self.behind_since = match self.behind_since {
@@ -89,6 +91,13 @@ impl CopyState {
             for_ms: self.behind_since.map_or(0, |(_, at)| now.since(at)),
         }
     }
+}
+
+/// A copy that reports an error, or has lagged for too long.
+pub(super) struct FailingCopy {
+    pub(super) label: String,
+    pub(super) is_late: bool,
+    pub(super) error: Option<String>,
 }
 
 impl Shared {
@@ -133,9 +142,8 @@ impl Shared {
         self.state(|state| state.entries = entries);
     }
 
-    pub(super) fn set_wal_progress(&self, progress: &WalProgress) {
-        self.written_ahead
-            .store(progress.written, Ordering::Relaxed);
+    pub(super) fn set_wal_pages(&self, written: i64) {
+        self.written_ahead.store(written, Ordering::Relaxed);
     }
 
     /// Whether the write-ahead log may contain destroyed data until it is truncated.
@@ -172,7 +180,7 @@ impl Shared {
             )
         };
         let fault = error.filter(|error| !refused(error));
-        self.state(|state| state.last_error = fault.map(trouble::describe));
+        self.state(|state| state.last_error = fault.map(error::describe));
     }
 
     /// Number of entries on disk after this process's last write.
@@ -188,7 +196,11 @@ impl Shared {
     /// If `trouble` is a sign of tampering, blocks signing until that is acknowledged. `evidence`
     /// is a checkpoint or a block that the log contradicts.
     pub(super) fn report_tampering(&self, trouble: &Trouble, evidence: Option<String>) {
-        let newest = self.newest.borrow().as_ref().map(|it| it.note.clone());
+        let newest = self
+            .newest
+            .borrow()
+            .as_ref()
+            .map(|checkpoint| checkpoint.note.clone());
         let evidence = evidence.into_iter().chain(newest);
         self.latch.add(trouble, evidence, self.clock.now());
     }
@@ -236,9 +248,7 @@ impl Shared {
 
     pub(super) fn unavailable_reason(&self) -> Option<String> {
         match self.latch() {
-            Some(latch) => Some(trouble::describe(
-                &Trouble::Latched(latch.to_string()).into(),
-            )),
+            Some(latch) => Some(error::describe(&Trouble::Latched(latch.to_string()).into())),
             None => self.state(|state| state.last_error.clone()),
         }
     }
@@ -311,18 +321,18 @@ impl Shared {
     }
 
     /// Copies that are late (`true`) or fail: label, and the reason if known.
-    pub(super) fn failing_copies(
-        &self,
-        signed: u64,
-        now: Timestamp,
-    ) -> Vec<(String, bool, Option<String>)> {
+    pub(super) fn failing_copies(&self, signed: u64, now: Timestamp) -> Vec<FailingCopy> {
         self.state(|state| {
-            let failing = |copy: &mut CopyState| {
+            let failing = |copy: &mut CopyProgress| {
                 let alarm_after = copy.alarm_after_ms?;
                 let lag = copy.lag(signed, now);
                 let is_late = lag.entries > 0 && lag.for_ms >= alarm_after;
                 let fails = is_late || copy.error.is_some();
-                fails.then(|| (copy.label.clone(), is_late, copy.error.clone()))
+                fails.then(|| FailingCopy {
+                    label: copy.label.clone(),
+                    is_late,
+                    error: copy.error.clone(),
+                })
             };
             state.copies.values_mut().filter_map(failing).collect()
         })
@@ -331,7 +341,7 @@ impl Shared {
     /// Status of all copies, for a log signed over `signed` entries.
     pub(super) fn copies(&self, signed: u64, now: Timestamp) -> Vec<CopyStatus> {
         self.state(|state| {
-            let status = |(name, copy): (&String, &mut CopyState)| {
+            let status = |(name, copy): (&String, &mut CopyProgress)| {
                 let lag = copy.lag(signed, now);
                 let alarm_after = copy.alarm_after_ms?;
                 Some(CopyStatus {

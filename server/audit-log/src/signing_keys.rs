@@ -5,13 +5,13 @@
 
 use std::path::Path;
 
-use quorate_audit_verify::note::{Note, SigningKey, VerifierKey};
+use quorate_audit_verify::note::{SignedNote, SigningKey, VerifierKey};
 use quorate_database::{Postgres, sqlite};
-use quorate_model::{Operator, Secret};
+use quorate_model::{Operator, Secret, audit::AuditAction};
 use serde_json::json;
 
-use super::{AUDIT_FILE, Draft, Log, keys::KeyFile, trouble::Trouble, writer::Order};
-use crate::{LogError, tables::checkpoints};
+use super::{AUDIT_FILE, Draft, Log, keys::KeyFile, writer::Order};
+use crate::{LogError, error::Trouble, tables::checkpoints};
 
 /// A key for a log that does not exist yet: the content of its file, and the public key.
 ///
@@ -22,8 +22,6 @@ pub fn generate() -> Result<(Secret, String), LogError> {
     let public = key.public().to_string();
     Ok((KeyFile::content(&[key]), public))
 }
-
-pub(crate) const RETIRED: &str = "audit_key_retired";
 
 /// The public keys that currently sign, in their published form.
 ///
@@ -40,7 +38,7 @@ pub fn list(log: &Log) -> Result<Vec<String>, LogError> {
 /// # Errors
 /// `Unavailable`.
 pub fn sign(log: &Log, text: &str) -> Result<String, LogError> {
-    Ok(Note::sign(text, &log.keys.read()?).map_err(|_| Trouble::KeyGone)?)
+    Ok(SignedNote::sign(text, &log.keys.read()?).map_err(|_| Trouble::KeyGone)?)
 }
 
 /// The public keys of this installation: those that sign now, and those that ever signed the log.
@@ -96,7 +94,7 @@ pub async fn add(log: &Log, operator: &Operator) -> Result<String, LogError> {
     log.keys.write(&keys)?;
     let public = added.ok_or(Trouble::KeyGone)?;
     let text = "Added a signing key of the audit log.";
-    record(log, operator, "audit_key_added", text, &public).await?;
+    record(log, operator, AuditAction::AuditKeyAdded, text, &public).await?;
     Ok(public)
 }
 
@@ -118,7 +116,7 @@ pub async fn retire(log: &Log, operator: &Operator, id: &str) -> Result<(), LogE
     }
     // Writes the audit entry, and with it the last checkpoint that both keys sign.
     let text = "Retired a signing key of the audit log.";
-    record(log, operator, RETIRED, text, &retired).await?;
+    record(log, operator, AuditAction::AuditKeyRetired, text, &retired).await?;
     let left: Vec<SigningKey> = keys.into_iter().filter(|key| !named(key)).collect();
     log.keys.write(&left)?;
     Ok(())
@@ -150,7 +148,7 @@ pub async fn renew(log: &Log, operator: &Operator) -> Result<String, LogError> {
     log.order(|reply| Order::Register { key, reply }).await?;
     let public = public.to_string();
     let text = "Replaced the lost signing key of the audit log.";
-    record(log, operator, "audit_key_renewed", text, &public).await?;
+    record(log, operator, AuditAction::AuditKeyRenewed, text, &public).await?;
     Ok(public)
 }
 
@@ -160,14 +158,14 @@ async fn create_first(log: &Log, operator: &Operator) -> Result<(), LogError> {
         return Ok(());
     }
     let text = "Created the first signing key of the audit log.";
-    let draft = Draft::access(operator, "audit_key_added", text);
+    let draft = Draft::access(operator, AuditAction::AuditKeyAdded, text);
     log.append(draft).await.map(|_| ())
 }
 
 async fn record(
     log: &Log,
     operator: &Operator,
-    action: &str,
+    action: AuditAction,
     text: &str,
     public: &str,
 ) -> Result<(), LogError> {

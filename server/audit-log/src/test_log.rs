@@ -3,12 +3,13 @@
 
 use std::{path::Path, sync::Arc};
 
+use quorate_clock::Clock;
 use quorate_database::Reserve;
-use quorate_model::{Actor, AuthMethod, Operator, Source};
-use quorate_test_support::{postgres, stored};
+use quorate_model::{Actor, AuthMethod, Operator, Source, audit::AuditAction};
+use quorate_test_base::{postgres, stored};
 use tokio_util::sync::CancellationToken;
 
-use crate::{DeletionPermit, Draft, Log, clock::Clock};
+use crate::{DeletionPermit, Draft, Log, Signing};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
@@ -18,11 +19,12 @@ pub(crate) async fn open(directory: &Path) -> Log {
     let clock = Arc::new(Clock::new());
     let reserve = Arc::new(Reserve::of(directory));
     Log::open(
-        (directory, stored::shared_database(directory).await),
+        directory,
+        stored::shared_database(directory).await,
         clock,
         reserve,
         CancellationToken::new(),
-        true,
+        Signing::AtOnce,
     )
     .await
     .unwrap()
@@ -50,8 +52,12 @@ pub(crate) async fn after_retention(log: &Log) -> DeletionPermit {
 }
 
 pub(crate) async fn fill(log: &Log, count: u32) {
-    let all =
-        (0..count).map(|number| log.append(Draft::console("test", format!("Entry {number}."))));
+    let all = (0..count).map(|number| {
+        log.append(Draft::console(
+            AuditAction::AuditRead,
+            format!("Entry {number}."),
+        ))
+    });
     for written in futures::future::join_all(all).await {
         written.unwrap();
     }

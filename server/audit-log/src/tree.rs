@@ -11,10 +11,13 @@ use quorate_audit_verify::{
 use quorate_database::{Connection, query_scalar};
 use quorate_model::Timestamp;
 
-use super::{keys::KeyFile, trouble::Trouble};
-use crate::tables::{
-    checkpoints::{self, StoredCheckpoint},
-    entries,
+use super::keys::KeyFile;
+use crate::{
+    error::Trouble,
+    tables::{
+        checkpoints::{self, StoredCheckpoint},
+        entries,
+    },
 };
 
 /// Entries per read.

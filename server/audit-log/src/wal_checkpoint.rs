@@ -5,6 +5,7 @@
 //! far behind.
 
 use std::{
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -13,15 +14,13 @@ use std::{
 use quorate_database::{Connection, query_as, query_scalar, sqlite};
 use tokio::{sync::watch, time::Instant};
 
-use super::{AUDIT_FILE, shared::Shared, writer};
+use super::{AUDIT_FILE, shared::Shared};
 
 /// Interval; everything written in between is moved together.
 const EVERY: Duration = Duration::from_secs(1);
 /// How often to repeat immediately for entries that arrived during the move, so that the WAL can
 /// restart from its beginning.
 const MAX_REPEATS: u32 = 3;
-/// WAL pages beyond which the writer moves them itself: 64 MB.
-pub(super) const MAX_WAL_PAGES: i64 = 16 * 1_024;
 
 /// How long truncating the WAL waits for other connections at a time.
 const TRUNCATE_WAIT: Duration = Duration::from_millis(100);
@@ -90,7 +89,7 @@ pub(super) async fn run(file: PathBuf, mut grown: watch::Receiver<u64>, shared: 
             (connection, opened) = (None, shared.file());
         }
         // If the file was replaced, the writer reports it.
-        if writer::identity(&file) != opened {
+        if file_identity(&file) != opened {
             continue;
         }
         match round(connection.take(), &file, &shared).await {
@@ -128,11 +127,17 @@ async fn round(
     };
     for _ in 0..MAX_REPEATS {
         let progress = move_wal(&mut connection).await?;
-        shared.set_wal_progress(&progress);
+        shared.set_wal_pages(progress.written);
         if progress.moved >= progress.written {
             break;
         }
     }
     truncate_dirty_wal(&mut connection, shared).await?;
     Ok(connection)
+}
+
+/// Distinguishes a file from another one with the same name.
+pub(crate) fn file_identity(file: &Path) -> Option<(u64, u64)> {
+    let found = std::fs::metadata(file).ok()?;
+    Some((found.dev(), found.ino()))
 }

@@ -3,23 +3,16 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_database::Connection;
-use quorate_model::Timestamp;
+use quorate_database::{Connection, Document as _};
+use quorate_model::{Timestamp, audit::AuditAction};
 
 use crate::{
     LogError,
-    clock::Clock,
-    json_file::write_json,
+    error::Trouble,
     keys::KeyFile,
     latch::LatchFile,
-    signing_keys::RETIRED,
-    tables::{
-        SCHEMA, acknowledgements,
-        checkpoints::{self, StoredCheckpoint},
-        entries,
-    },
+    tables::{SCHEMA, acknowledgements, checkpoints, checkpoints::StoredCheckpoint, entries},
     tree,
-    trouble::Trouble,
 };
 
 const FILE: &str = "audit-checkpoint.json";
@@ -32,13 +25,15 @@ impl Witness {
     }
 
     fn read(&self) -> Option<StoredCheckpoint> {
-        serde_json::from_slice(&std::fs::read(&self.0).ok()?).ok()
+        StoredCheckpoint::decode(std::fs::read(&self.0).ok()?)
+            .inspect_err(|error| tracing::warn!(%error, "cannot read {FILE}"))
+            .ok()
     }
 
     /// If this fails, an older checkpoint stays, which reveals less.
     pub(crate) fn remember(&self, checkpoint: &StoredCheckpoint) {
         if self.read().as_ref() != Some(checkpoint)
-            && let Err(error) = write_json(&self.0, checkpoint)
+            && let Err(error) = checkpoint.write_to(&self.0)
         {
             tracing::error!(%error, "{} cannot be written", self.0.display());
         }
@@ -55,9 +50,10 @@ impl Witness {
         }
         // Another instance may have noticed the same restore by another checkpoint.
         let all = acknowledgements::all(connection).await?;
-        let is_acknowledged = all
-            .iter()
-            .any(|it| it.covers(&known.note) || (it.incomplete && it.since >= known.time));
+        let is_acknowledged = all.iter().any(|acknowledgement| {
+            acknowledgement.covers(&known.note)
+                || (acknowledgement.incomplete && acknowledgement.since >= known.time)
+        });
         Ok((!is_acknowledged).then_some(known))
     }
 
@@ -73,7 +69,10 @@ impl Witness {
         };
         if let Some(former) = latch.get() {
             let all = acknowledgements::all(connection).await?;
-            if all.iter().any(|it| it.since == former.since) {
+            if all
+                .iter()
+                .any(|acknowledgement| acknowledgement.since == former.since)
+            {
                 // Another instance has acknowledged it, which must not cover this restore.
                 latch.end();
             } else if former.is_restore && former.evidence.contains(&note) {
@@ -100,7 +99,7 @@ pub async fn follow_as_standby(
     }
     let (witness, latch) = (Witness::of(directory), LatchFile::of(directory));
     let is_restored = witness
-        .report_restore(connection, &latch, Clock::new().now())
+        .report_restore(connection, &latch, quorate_clock::now())
         .await?;
     if is_restored && let Some(update) = latch.merge_with_database(connection).await? {
         update.execute(&mut *connection).await?;
@@ -144,14 +143,14 @@ async fn require_signing_key(
         .first()
         .and_then(|(_, bytes)| entries::read_back(bytes).ok());
     let retired = last
-        .filter(|it| it.action == RETIRED)
-        .and_then(|it| it.sent.get("key").cloned());
+        .filter(|entry| entry.has_action(AuditAction::AuditKeyRetired))
+        .and_then(|entry| entry.sent.get("key").cloned());
     let signed = KeyFile::of(directory).read().and_then(|mut keys| {
         let has_keys = !keys.is_empty();
         keys.retain(|key| {
             retired
                 .as_ref()
-                .is_none_or(|it| *it != key.public().to_string())
+                .is_none_or(|retired| *retired != key.public().to_string())
         });
         if has_keys && keys.is_empty() {
             Err(Trouble::OtherKey)

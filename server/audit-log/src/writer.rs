@@ -8,6 +8,7 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use quorate_audit_verify::note::VerifierKey;
+use quorate_clock::Clock;
 use quorate_database::{Connection, Reserve, SharedDatabase, Transaction};
 use tokio::{
     sync::{mpsc, watch},
@@ -15,11 +16,11 @@ use tokio::{
 };
 
 use super::{
-    keys::KeyFile, sealing::IdentityKeys, shared::Shared, tree::Tree, trouble::Trouble,
-    wal_checkpoint, witness::Witness,
+    keys::KeyFile, sealing::IdentityKeys, shared::Shared, tree::Tree, wal_checkpoint,
+    witness::Witness,
 };
 use crate::{
-    clock::Clock,
+    error::Trouble,
     tables::{acknowledgements, checkpoints, checkpoints::StoredCheckpoint},
 };
 
@@ -30,20 +31,19 @@ const SIGN_AFTER: Duration = Duration::from_secs(1);
 /// Pause after a checkpoint that could not be signed or stored.
 const SIGN_RETRY_PAUSE: Duration = Duration::from_secs(5);
 
-mod acknowledging;
 mod batch;
 mod connection;
 mod orders;
 mod special;
 
 pub(super) use batch::IntentClock;
-pub(super) use connection::{LogFiles, identity, open_first};
+pub(super) use connection::{LogFiles, open_first};
 pub use orders::Erasure;
 pub(super) use orders::{ErasureResult, HoldChange, Order, Reply};
 
 /// When checkpoints are signed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Signing {
+pub enum Signing {
     /// At most once a second, after the commit: the server.
     EverySecond,
     /// In the same commit as every entry: commands, which may end at any time.
@@ -283,7 +283,10 @@ impl Writer {
             return Ok(());
         };
         let all = acknowledgements::all(&mut *connection).await?;
-        let Some(ended) = all.iter().find(|it| it.since == latch.since) else {
+        let Some(ended) = all
+            .iter()
+            .find(|acknowledgement| acknowledgement.since == latch.since)
+        else {
             return Err(Trouble::Latched(latch.to_string()).into());
         };
         self.tree = None;
@@ -318,7 +321,7 @@ impl Writer {
     ) -> sqlx::Result<()> {
         let (have, written) = (tree.size(), self.shared.entries());
         let newest = self.shared.newest.borrow().clone();
-        let signed = newest.as_ref().map_or(0, |it| it.size);
+        let signed = newest.as_ref().map_or(0, |checkpoint| checkpoint.size);
         if have < written.max(signed) {
             let signed = written.max(signed);
             return Err(Trouble::Truncated { have, signed }.into());
@@ -380,7 +383,7 @@ impl Writer {
         let moved = wal_checkpoint::move_wal(&mut connection).await;
         self.put_back(connection, moved.is_ok()).await;
         match moved {
-            Ok(progress) => self.shared.set_wal_progress(&progress),
+            Ok(progress) => self.shared.set_wal_pages(progress.written),
             Err(error) => {
                 tracing::warn!(%error, "cannot checkpoint the audit log's WAL");
             }

@@ -4,7 +4,7 @@ use quorate_model::audit::Filter;
 
 use crate::{
     ReportContext, ReportData,
-    layout::{Body, Layout, TextRun},
+    layout::{Anchor, Body, Layout, TextRun},
     sheet::{Colour, LINE, MARGIN, MEASURE, OK, WARN},
     words::{Words, number},
 };
@@ -41,7 +41,7 @@ fn head(layout: &mut Layout, data: &ReportData) {
         sheet.logo(MARGIN + 10.0, 67.0, 8.0);
     }
     let brand = TextRun::new("Quorate").bold().sized(12.0);
-    layout.place(page, MARGIN + 28.0, 71.2, &brand, false);
+    layout.place(page, MARGIN + 28.0, 71.2, &brand, Anchor::Start);
     layout.y = 118.0;
     layout.paragraph(&TextRun::new(words.title()).bold().sized(28.0));
     if let (Some((_, from)), Some((_, to))) = (data.first, data.last) {
@@ -123,8 +123,8 @@ fn facts(layout: &mut Layout, data: &ReportData, context: &ReportContext<'_>) {
 /// The filter as readable text.
 fn filter_text(words: Words, filter: &Filter) -> Vec<String> {
     let mut all = Vec::new();
-    all.extend(filter.from.map(|it| words.since_time(&it.in_words())));
-    all.extend(filter.to.map(|it| words.before_time(&it.in_words())));
+    all.extend(filter.from.map(|time| words.since_time(&time.in_words())));
+    all.extend(filter.to.map(|time| words.before_time(&time.in_words())));
     for (name, value) in [
         (words.cluster(), &filter.cluster),
         (words.person(), &filter.actor),
@@ -135,7 +135,7 @@ fn filter_text(words: Words, filter: &Filter) -> Vec<String> {
         all.extend(value.map(|value| words.named(name, &value)));
     }
     if !filter.kinds.is_empty() {
-        let kinds: Vec<&str> = filter.kinds.iter().map(|it| words.kind(*it)).collect();
+        let kinds: Vec<&str> = filter.kinds.iter().map(|kind| words.kind(*kind)).collect();
         all.push(words.named(words.kinds(), &kinds.join(", ")));
     }
     if let Some(outcome) = filter.outcome {
@@ -274,9 +274,9 @@ fn contents(layout: &mut Layout, body: &Body) {
     for (title, at) in &body.marks {
         let baseline = layout.y + 10.0;
         let title = TextRun::new(title.clone()).sized(9.0);
-        layout.place(page, MARGIN, baseline, &title, false);
+        layout.place(page, MARGIN, baseline, &title, Anchor::Start);
         let number = TextRun::new((before + at + 1).to_string()).sized(9.0);
-        layout.place(page, MARGIN + MEASURE, baseline, &number, true);
+        layout.place(page, MARGIN + MEASURE, baseline, &number, Anchor::End);
         layout.y += ROW;
         let y = layout.y - 1.0;
         if let Some(sheet) = layout.sheet() {

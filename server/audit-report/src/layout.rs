@@ -1,16 +1,16 @@
 //! Page layout: headings, paragraphs, name-value pairs, tables and verbatim lines. It starts new pages where
 //! needed, and is independent of the content.
 
+use line_breaks::longest_word;
+
 use crate::{
     ReportError,
-    sheet::{self, Colour, INK, MARGIN, MEASURE, MUTED, PAPER, Sheet, TextLine},
+    sheet::{self, Colour, INK, LINE, MARGIN, MEASURE, MUTED, PAPER, Sheet, TextLine},
     typeface::{Style, Typefaces},
     words::Words,
 };
 
-mod columns;
 mod line_breaks;
-mod table;
 
 const TOP: f32 = 68.0;
 const BOTTOM: f32 = sheet::HEIGHT - 66.0;
@@ -22,6 +22,13 @@ pub struct TextRun {
     pub style: Style,
     pub size: f32,
     pub colour: Colour,
+}
+
+/// The end of a line that is at the given position.
+#[derive(Clone, Copy)]
+pub enum Anchor {
+    Start,
+    End,
 }
 
 impl TextRun {
@@ -57,8 +64,6 @@ impl TextRun {
         self.size * 1.38
     }
 }
-
-pub use table::{Cell, Column};
 
 pub struct Layout {
     pub words: Words,
@@ -99,8 +104,11 @@ impl Layout {
     pub fn append(&mut self, body: Body) {
         let first = self.sheets.len();
         self.sheets.extend(body.sheets);
-        self.marks
-            .extend(body.marks.into_iter().map(|(it, page)| (it, page + first)));
+        self.marks.extend(
+            body.marks
+                .into_iter()
+                .map(|(mark, page)| (mark, page + first)),
+        );
     }
 
     /// Returns the pages, their marks and the used fonts.
@@ -186,16 +194,15 @@ impl Layout {
         self.y += run.leading();
     }
 
-    /// One line at a fixed position; `from_right` aligns its end instead of its start.
-    pub fn place(&mut self, page: usize, x: f32, baseline: f32, run: &TextRun, from_right: bool) {
+    /// One line at a fixed position.
+    pub fn place(&mut self, page: usize, x: f32, baseline: f32, run: &TextRun, anchor: Anchor) {
         let line = TextLine {
             glyphs: self.faces.glyphs(&run.text, run.style),
             style: run.style,
         };
-        let x = if from_right {
-            x - line.width(run.size)
-        } else {
-            x
+        let x = match anchor {
+            Anchor::Start => x,
+            Anchor::End => x - line.width(run.size),
         };
         if let Some(sheet) = self.sheets.get_mut(page) {
             sheet.text(x, baseline, &line, run.size, run.colour);
@@ -268,5 +275,160 @@ impl Layout {
             sheet.ground(MARGIN, y, MEASURE, HEIGHT, PAPER);
         }
         self.y += HEIGHT;
+    }
+
+    /// The width of each column. A column that is too narrow for one of its names becomes wider, and those
+    /// with room to spare become narrower, so that names are not broken.
+    fn column_widths(&mut self, columns: &[TableColumn<'_>], rows: &[Vec<Cell>]) -> Vec<f32> {
+        let planned: Vec<f32> = columns.iter().map(|(_, part)| MEASURE * part).collect();
+        // Measuring is not displaying.
+        let uncovered = self.faces.uncovered;
+        let mut needed = vec![0.0_f32; columns.len()];
+        for row in rows {
+            for (needed, cell) in needed.iter_mut().zip(row) {
+                for run in cell {
+                    let glyphs = self.faces.glyphs(&run.text, run.style);
+                    let word = longest_word(&glyphs) * run.size / 1000.0 + CELL_SPACE;
+                    *needed = needed.max(word.min(MAX_WORD));
+                }
+            }
+        }
+        self.faces.uncovered = uncovered;
+        fitted(&planned, &needed)
+    }
+
+    pub fn table(&mut self, columns: &[TableColumn<'_>], rows: &[Vec<Cell>]) {
+        let widths = self.column_widths(columns, rows);
+        let columns: Vec<TableColumn<'_>> = columns
+            .iter()
+            .zip(widths)
+            .map(|((title, _), width)| (*title, width))
+            .collect();
+        for (number, row) in rows.iter().enumerate() {
+            let cells: Vec<Vec<(TextLine, TextRun)>> = row
+                .iter()
+                .zip(&columns)
+                .map(|(cell, (_, width))| self.cell(cell, width - CELL_SPACE))
+                .collect();
+            let height = |cell: &Vec<(TextLine, TextRun)>| -> f32 {
+                cell.iter().map(|(_, run)| run.leading()).sum()
+            };
+            let tallest = cells.iter().map(height).fold(0.0, f32::max) + 2.0 * PADDING;
+            if number == 0 {
+                self.need(TITLES + tallest);
+                self.titles(&columns);
+            } else if self.y + tallest > BOTTOM {
+                self.turn();
+                self.continued();
+                self.titles(&columns);
+            }
+            self.row(&columns, &cells);
+            self.y += tallest;
+            let y = self.y;
+            if let Some(sheet) = self.sheets.last_mut() {
+                sheet.rule(MARGIN, y, MEASURE, LINE);
+            }
+        }
+        self.space(12.0);
+    }
+
+    /// Repeats the chapter's title on the next page of its table.
+    fn continued(&mut self) {
+        if let Some((title, _)) = self.marks.last() {
+            let title = self.words.continued(title);
+            self.paragraph(&TextRun::new(title).sized(9.0).muted());
+            self.space(5.0);
+        }
+    }
+
+    /// Draws the cells of a row, without moving on.
+    fn row(&mut self, columns: &[TableColumn<'_>], cells: &[Vec<(TextLine, TextRun)>]) {
+        let (top, mut x) = (self.y, MARGIN);
+        for (cell, (_, width)) in cells.iter().zip(columns) {
+            self.y = top + PADDING;
+            for (line, run) in cell {
+                self.line(x, line, run);
+            }
+            x += width;
+        }
+        self.y = top;
+    }
+
+    fn titles(&mut self, columns: &[TableColumn<'_>]) {
+        let (top, mut x) = (self.y, MARGIN);
+        for (title, width) in columns {
+            self.y = top;
+            let title = TextRun::new(*title).bold().sized(7.4).muted();
+            for line in self.lines(&title, width - CELL_SPACE, 1) {
+                self.line(x, &line, &title);
+            }
+            x += width;
+        }
+        self.y = top + TITLES;
+        if let Some(sheet) = self.sheets.last_mut() {
+            sheet.rule(MARGIN, top + TITLES - 0.6, MEASURE, MUTED);
+        }
+    }
+
+    fn cell(&mut self, cell: &Cell, width: f32) -> Vec<(TextLine, TextRun)> {
+        let mut lines = Vec::new();
+        for run in cell {
+            let max_lines = CELL_LINES.saturating_sub(lines.len());
+            let some = self.lines(run, width, max_lines);
+            lines.extend(some.into_iter().map(|line| (line, run.clone())));
+        }
+        lines
+    }
+}
+
+/// The largest width that a column gets for one long word.
+const MAX_WORD: f32 = MEASURE * 0.3;
+
+/// The planned widths, with room moved from the columns that have some to those that need it.
+fn fitted(planned: &[f32], needed: &[f32]) -> Vec<f32> {
+    let both = || planned.iter().zip(needed);
+    let missing: f32 = both().map(|(has, needs)| (needs - has).max(0.0)).sum();
+    let spare: f32 = both().map(|(has, needs)| (has - needs).max(0.0)).sum();
+    let moved = missing.min(spare);
+    if moved <= 0.0 {
+        return planned.to_vec();
+    }
+    let width = |(has, needs): (&f32, &f32)| {
+        if needs > has {
+            has + (needs - has) * moved / missing
+        } else {
+            has - (has - needs) * moved / spare
+        }
+    };
+    both().map(width).collect()
+}
+
+/// Maximum number of lines in a cell; longer text ends in an ellipsis.
+const CELL_LINES: usize = 22;
+/// Space between two columns.
+const CELL_SPACE: f32 = 10.0;
+/// Space above and below the text of a row.
+const PADDING: f32 = 4.5;
+
+/// A cell: runs from top to bottom.
+pub type Cell = Vec<TextRun>;
+
+/// A column's title and its fraction of the text width.
+pub type TableColumn<'a> = (&'a str, f32);
+
+/// Height of the titles, with the line below them.
+const TITLES: f32 = 14.6;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn columns_with_room_give_it_to_those_with_long_names() {
+        assert_eq!(fitted(&[50.0, 100.0], &[40.0, 60.0]), [50.0, 100.0]);
+        assert_eq!(fitted(&[50.0, 100.0], &[70.0, 60.0]), [70.0, 80.0]);
+        // There is not enough for all: the total stays the same.
+        let narrow = fitted(&[50.0, 100.0], &[120.0, 90.0]);
+        assert_eq!(narrow, [60.0, 90.0]);
     }
 }

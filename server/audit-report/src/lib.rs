@@ -4,7 +4,6 @@
 //! The crate depends on entries and a signed checkpoint, but on no database, network or clock. The same
 //! entries under the same checkpoint always produce the same bytes.
 
-mod archival;
 mod cover;
 mod document;
 mod labels;
@@ -14,7 +13,6 @@ mod ocsf;
 mod recorded_state;
 mod report_data;
 mod rows;
-mod sentences;
 mod sheet;
 mod summary;
 mod tables;

@@ -87,8 +87,10 @@ impl Tally {
     pub fn is_shared(&self, name: &Name) -> bool {
         let first = Name::cluster(&name.text);
         let same = self.counts.range(first..);
-        let same = same.take_while(|(it, _)| it.text == name.text);
-        same.filter(|(it, _)| !it.identifier.is_empty()).count() > 1
+        let same = same.take_while(|(other, _)| other.text == name.text);
+        same.filter(|(other, _)| !other.identifier.is_empty())
+            .count()
+            > 1
     }
 
     /// The `limit` most frequent names with their counts, and the sum of all other counts.

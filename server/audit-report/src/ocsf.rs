@@ -4,7 +4,7 @@
 
 use quorate_model::{
     AuthMethod,
-    audit::{Entry, EntryKind, Outcome},
+    audit::{AuditAction, Entry, EntryKind, Outcome},
 };
 use serde_json::{Map, Value, json};
 
@@ -13,7 +13,7 @@ pub const VERSION: &str = "1.3.0";
 
 /// An event class with its activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Class {
+struct EventClass {
     uid: u32,
     activity: u32,
     activity_name: &'static str,
@@ -22,6 +22,7 @@ struct Class {
 const ACCOUNT_CHANGE: u32 = 3001;
 const AUTHENTICATION: u32 = 3002;
 const API_ACTIVITY: u32 = 6003;
+const OTHER_ACTIVITY: (u32, &str) = (99, "Other");
 
 /// The event for an entry, given the log's name and the entry's exact bytes.
 #[must_use]
@@ -83,7 +84,7 @@ pub fn event(entry: &Entry, log: &str, bytes: &[u8]) -> Value {
 }
 
 /// Fields specific to this event class.
-fn own(class: Class, entry: &Entry) -> Map<String, Value> {
+fn own(class: EventClass, entry: &Entry) -> Map<String, Value> {
     let mut own = Map::new();
     let mut add = |name: &str, value: Value| own.insert(name.to_owned(), value);
     if let Some(agent) = &entry.source.user_agent {
@@ -129,60 +130,172 @@ fn own(class: Class, entry: &Entry) -> Map<String, Value> {
     own
 }
 
-fn class_of(entry: &Entry) -> Class {
-    let authentication = |activity, activity_name| Class {
+fn class_of(entry: &Entry) -> EventClass {
+    let authentication = |activity, activity_name| EventClass {
         uid: AUTHENTICATION,
         activity,
         activity_name,
     };
-    match entry.action.as_str() {
-        "sign_in" | "break_glass_sign_in" => return authentication(1, "Logon"),
-        "sign_out" | "session_ended" => return authentication(2, "Logoff"),
+    let action = entry.known_action();
+    match action {
+        Some(AuditAction::SignIn | AuditAction::BreakGlassSignIn) => {
+            return authentication(1, "Logon");
+        }
+        Some(AuditAction::SignOut | AuditAction::SessionEnded) => {
+            return authentication(2, "Logoff");
+        }
         _ => {}
     }
     // This class requires the affected account.
     if account(entry).is_some()
-        && let Some((activity, activity_name)) = of_account(&entry.action)
+        && let Some((activity, activity_name)) = action.and_then(of_account)
     {
-        return Class {
+        return EventClass {
             uid: ACCOUNT_CHANGE,
             activity,
             activity_name,
         };
     }
-    let (activity, activity_name) = of_api(&entry.action);
-    Class {
+    let (activity, activity_name) = action.map_or(OTHER_ACTIVITY, of_api);
+    EventClass {
         uid: API_ACTIVITY,
         activity,
         activity_name,
     }
 }
 
-fn of_account(action: &str) -> Option<(u32, &'static str)> {
+fn of_account(action: AuditAction) -> Option<(u32, &'static str)> {
     Some(match action {
-        "account_created" => (1, "Create"),
-        "account_enabled" => (2, "Enable"),
-        "password_set" => (3, "Password Change"),
-        "link_created" => (4, "Password Reset"),
-        "account_disabled" => (5, "Disable"),
-        "account_grants" => (7, "Attach Policy"),
+        AuditAction::AccountCreated => (1, "Create"),
+        AuditAction::AccountEnabled => (2, "Enable"),
+        AuditAction::PasswordSet => (3, "Password Change"),
+        AuditAction::LinkCreated => (4, "Password Reset"),
+        AuditAction::AccountDisabled => (5, "Disable"),
+        AuditAction::AccountGrants => (7, "Attach Policy"),
         _ => return None,
     })
 }
 
-fn of_api(action: &str) -> (u32, &'static str) {
-    let ends = |with: &[&str]| with.iter().any(|end| action.ends_with(end));
+fn of_api(action: AuditAction) -> (u32, &'static str) {
     match action {
-        "add_learner" | "snapshot" => (1, "Create"),
-        "remove" => (4, "Delete"),
-        "promote" | "demote" | "transfer" | "defragment" | "compact" | "disarm"
-        | "accept_cluster" => (3, "Update"),
-        "check_integrity" => (2, "Read"),
-        _ if ends(&["_read", "_exported", "_downloaded"]) => (2, "Read"),
-        _ if ends(&["_created", "_added"]) => (1, "Create"),
-        _ if ends(&["_revoked", "_retired", "_lifted"]) => (4, "Delete"),
-        _ if ends(&["_set", "_renewed", "_changed", "_grants"]) => (3, "Update"),
-        _ => (99, "Other"),
+        AuditAction::AddLearner
+        | AuditAction::Snapshot
+        | AuditAction::AccountCreated
+        | AuditAction::LinkCreated
+        | AuditAction::PasskeyAdded
+        | AuditAction::TokenCreated
+        | AuditAction::AuditHoldAdded
+        | AuditAction::AuditKeyAdded
+        | AuditAction::BackupCreated => (1, "Create"),
+        AuditAction::CheckIntegrity
+        | AuditAction::SnapshotDownloaded
+        | AuditAction::AuditRead
+        | AuditAction::AuditExported => (2, "Read"),
+        AuditAction::Promote
+        | AuditAction::Demote
+        | AuditAction::Transfer
+        | AuditAction::Defragment
+        | AuditAction::Compact
+        | AuditAction::Disarm
+        | AuditAction::AcceptCluster
+        | AuditAction::SessionRenewed
+        | AuditAction::IdentityChanged
+        | AuditAction::AccountGrants
+        | AuditAction::PasswordSet
+        | AuditAction::RoleMappingChanged
+        | AuditAction::AuditKeyRenewed
+        | AuditAction::ClockSet => (3, "Update"),
+        AuditAction::Remove | AuditAction::TokenRevoked | AuditAction::AuditKeyRetired => {
+            (4, "Delete")
+        }
+        AuditAction::Recover
+        | AuditAction::ApprovalRequested
+        | AuditAction::Approve
+        | AuditAction::Approved
+        | AuditAction::Deny
+        | AuditAction::Denied
+        | AuditAction::ApprovalExpired
+        | AuditAction::ApprovalLapsed
+        | AuditAction::ApprovalVoid
+        | AuditAction::Cancel
+        | AuditAction::ChangeCancelled
+        | AuditAction::ChangeWaitCancelled
+        | AuditAction::Plan
+        | AuditAction::PlanRequested
+        | AuditAction::PlanProposed
+        | AuditAction::PlanApproved
+        | AuditAction::PlanDenied
+        | AuditAction::PlanStepClaimed
+        | AuditAction::PlanStepDone
+        | AuditAction::PlanStepReopened
+        | AuditAction::PlanConfirmed
+        | AuditAction::PlanPaused
+        | AuditAction::PlanResumed
+        | AuditAction::PlanCancelled
+        | AuditAction::PlanWithdrawn
+        | AuditAction::PlanEnded
+        | AuditAction::PolicyPaused
+        | AuditAction::PolicyResumed
+        | AuditAction::WorkUnreadable
+        | AuditAction::ClusterUnblocked
+        | AuditAction::MaintenanceStart
+        | AuditAction::MaintenanceRequested
+        | AuditAction::MaintenanceStarted
+        | AuditAction::MaintenanceForced
+        | AuditAction::MaintenanceEnd
+        | AuditAction::MaintenanceReleased
+        | AuditAction::MaintenanceEnded
+        | AuditAction::SnapshotStored
+        | AuditAction::SnapshotUploaded
+        | AuditAction::SnapshotRemoved
+        | AuditAction::SnapshotsFound
+        | AuditAction::SnapshotsLost
+        | AuditAction::SnapshotsReleased
+        | AuditAction::RestoreTest
+        | AuditAction::SchedulePaused
+        | AuditAction::ScheduleResumed
+        | AuditAction::SignIn
+        | AuditAction::SignOut
+        | AuditAction::SessionEnded
+        | AuditAction::IdentityRefused
+        | AuditAction::StepUp
+        | AuditAction::BreakGlassLink
+        | AuditAction::BreakGlassSignIn
+        | AuditAction::BreakGlassRefused
+        | AuditAction::CrossSite
+        | AuditAction::RefusalsSummarized
+        | AuditAction::ListAccounts
+        | AuditAction::AccountEnabled
+        | AuditAction::AccountDisabled
+        | AuditAction::PasskeyRemoved
+        | AuditAction::ReadAudit
+        | AuditAction::AuditAcknowledged
+        | AuditAction::AuditPersonErased
+        | AuditAction::AuditEntriesRemoved
+        | AuditAction::AuditRemovalFailed
+        | AuditAction::AuditHoldList
+        | AuditAction::AuditHoldReleased
+        | AuditAction::AuditKeyList
+        | AuditAction::AuditCopyFailed
+        | AuditAction::AuditCopyRestored
+        | AuditAction::AuditCopyBehind
+        | AuditAction::AuditCopyCaughtUp
+        | AuditAction::AuditReportMade
+        | AuditAction::AuditReportFailed
+        | AuditAction::AuditReportRestored
+        | AuditAction::AuditReportDelivered
+        | AuditAction::AuditReportSetAside
+        | AuditAction::AuditReportGivenUp
+        | AuditAction::AuditDeliveryFailed
+        | AuditAction::AuditDeliveryRestored
+        | AuditAction::Started
+        | AuditAction::Stopped
+        | AuditAction::ConfigurationReloaded
+        | AuditAction::StoreOlder
+        | AuditAction::DatabaseMoved
+        | AuditAction::BackupStarted
+        | AuditAction::BackupDeleted
+        | AuditAction::BackupRestored => OTHER_ACTIVITY,
     }
 }
 
@@ -225,7 +338,14 @@ const fn status(entry: &Entry) -> (u32, &'static str) {
 
 fn severity(entry: &Entry) -> (u32, &'static str) {
     let emergency = matches!(entry.actor.means, AuthMethod::BreakGlass)
-        || entry.action.starts_with("break_glass");
+        || matches!(
+            entry.known_action(),
+            Some(
+                AuditAction::BreakGlassLink
+                    | AuditAction::BreakGlassSignIn
+                    | AuditAction::BreakGlassRefused
+            )
+        );
     match (entry.outcome, entry.kind) {
         _ if emergency => (4, "High"),
         (Some(Outcome::Unknown), _) => (4, "High"),
@@ -237,12 +357,15 @@ fn severity(entry: &Entry) -> (u32, &'static str) {
 
 /// Fields without a place in the schema; only those that the entry has.
 fn unmapped(entry: &Entry) -> Value {
-    let list = |list: Value| Some(list).filter(|it| *it != json!([]));
+    let list = |list: Value| Some(list).filter(|list| *list != json!([]));
     let fields = [
         ("kind", Some(json!(entry.kind))),
         ("means", Some(json!(entry.actor.means))),
-        ("assurance", entry.source.assurance.map(|it| json!(it))),
-        ("origin", entry.origin.map(|it| json!(it))),
+        (
+            "assurance",
+            entry.source.assurance.map(|assurance| json!(assurance)),
+        ),
+        ("origin", entry.origin.map(|origin| json!(origin))),
         ("grants", list(json!(entry.grants))),
         ("approvals", list(json!(entry.approvals))),
         ("step_up", entry.seen.get("step_up").cloned()),
@@ -258,7 +381,7 @@ fn unmapped(entry: &Entry) -> Value {
         ("category", entry.category.clone().map(Value::from)),
         ("id", entry.id.clone().map(Value::from)),
         ("intent_seq", entry.intent_seq.map(Value::from)),
-        ("outcome", entry.outcome.map(|it| json!(it))),
+        ("outcome", entry.outcome.map(|outcome| json!(outcome))),
     ];
     let present = |(name, value): (&str, Option<Value>)| Some((name.to_owned(), value?));
     fields.into_iter().filter_map(present).collect()

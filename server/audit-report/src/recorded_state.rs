@@ -11,13 +11,13 @@ const MAX_LINES: usize = 12;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordedState {
     /// Members by ID.
-    members: BTreeMap<String, Member>,
+    members: BTreeMap<String, RecordedMember>,
     leader: Option<String>,
     tolerates: Option<i64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Member {
+struct RecordedMember {
     /// Empty if the member has none.
     name: String,
     role: String,
@@ -47,15 +47,15 @@ impl RecordedState {
     pub fn of(state: &Value) -> Option<Self> {
         let text = |value: &Value, name: &str| {
             let text = value.get(name).and_then(Value::as_str);
-            text.filter(|it| !it.is_empty()).map(str::to_owned)
+            text.filter(|text| !text.is_empty()).map(str::to_owned)
         };
         let members = state.get("members").and_then(Value::as_array)?;
         let member = |member: &Value| {
             let role = text(member, "role")?;
             let name = text(member, "name").unwrap_or_default();
-            Some((text(member, "id")?, Member { name, role }))
+            Some((text(member, "id")?, RecordedMember { name, role }))
         };
-        let members: BTreeMap<String, Member> = members.iter().filter_map(member).collect();
+        let members: BTreeMap<String, RecordedMember> = members.iter().filter_map(member).collect();
         (!members.is_empty()).then(|| Self {
             members,
             leader: text(state, "leader"),
@@ -65,11 +65,11 @@ impl RecordedState {
 
     /// The name of a member, with its ID if others have the same name. Without a name: the ID.
     pub fn name_of(&self, id: &str) -> String {
-        let name = self.members.get(id).map(|it| it.name.as_str());
+        let name = self.members.get(id).map(|member| member.name.as_str());
         let Some(name) = name.filter(|name| !name.is_empty()) else {
             return id.to_owned();
         };
-        let same = self.members.values().filter(|it| it.name == name);
+        let same = self.members.values().filter(|member| member.name == name);
         match same.count() {
             1 => name.to_owned(),
             _ => format!("{name} ({id})"),
@@ -77,11 +77,11 @@ impl RecordedState {
     }
 
     fn role_of(&self, id: &str) -> Option<String> {
-        self.members.get(id).map(|it| it.role.clone())
+        self.members.get(id).map(|member| member.role.clone())
     }
 
     fn voters(&self) -> usize {
-        let roles = self.members.values().map(|it| it.role.as_str());
+        let roles = self.members.values().map(|member| member.role.as_str());
         roles.filter(|role| *role == "voter").count()
     }
 
@@ -133,8 +133,8 @@ impl RecordedState {
         compare(StateField::Leader, leader(self), leader(after));
         compare(
             StateField::Tolerates,
-            self.tolerates.map(|it| it.to_string()),
-            after.tolerates.map(|it| it.to_string()),
+            self.tolerates.map(|count| count.to_string()),
+            after.tolerates.map(|count| count.to_string()),
         );
         changes
     }

@@ -3,10 +3,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use quorate_audit_verify::{personal::People, verify::ACKNOWLEDGED};
+use quorate_audit_verify::personal::People;
 use quorate_model::{
     AuthMethod, Timestamp,
-    audit::{Entry, EntryKind, Outcome},
+    audit::{AuditAction, Entry, EntryKind, Outcome},
 };
 
 use crate::{
@@ -18,34 +18,6 @@ use crate::{
 pub const MAX_CHANGES: usize = 2_000;
 /// Maximum number of rows in each of the other tables.
 pub const MAX_OTHERS: usize = 500;
-/// First letters of the actions that change who may do what, or how users sign in.
-const ACCESS: [&str; 9] = [
-    "account_",
-    "break_glass_",
-    "identity_",
-    "link_",
-    "passkey_",
-    "password_",
-    "role_mapping_",
-    "session_",
-    "token_",
-];
-/// The same of other actions of administrators that auditors ask about.
-const ADMINISTRATION: [&str; 13] = [
-    "audit_acknowledged",
-    "audit_entries_removed",
-    "audit_hold_",
-    "audit_key_",
-    "audit_person_erased",
-    "backup_restored",
-    "clock_set",
-    "configuration_",
-    "maintenance_",
-    "plan_",
-    "policy_",
-    "restore_test",
-    "snapshot_",
-];
 
 /// The collected data.
 #[derive(Default)]
@@ -94,7 +66,9 @@ impl ReportData {
         } else {
             self.left_out += 1;
             let has_rows = !self.rows_by_intent.is_empty() || self.access.total > 0;
-            if (has_rows && has_intent(bytes)) || contains(bytes, ACKNOWLEDGED.as_bytes()) {
+            if (has_rows && has_intent(bytes))
+                || contains(bytes, AuditAction::AuditAcknowledged.as_str().as_bytes())
+            {
                 self.add_unmatched(&self.parse_entry(bytes)?);
             }
         }
@@ -142,7 +116,9 @@ impl ReportData {
     }
 
     fn check_completeness(&mut self, entry: &Entry) {
-        if entry.action == ACKNOWLEDGED && entry.sent.get("gap").is_some_and(|gap| !gap.is_null()) {
+        if entry.has_action(AuditAction::AuditAcknowledged)
+            && entry.sent.get("gap").is_some_and(|gap| !gap.is_null())
+        {
             self.incomplete_before = Some(entry.seq);
         }
     }
@@ -153,15 +129,14 @@ impl ReportData {
             return;
         }
         self.count(entry.outcome);
-        let table = if failed_to_sign_in(entry) {
-            &mut self.sign_ins
-        } else if begins_with(&entry.action, &ACCESS) {
-            &mut self.access
-        } else if begins_with(&entry.action, &ADMINISTRATION) {
-            &mut self.administration
-        } else {
-            self.unlisted += 1;
-            return;
+        let table = match entry.known_action().and_then(table_of) {
+            _ if failed_to_sign_in(entry) => &mut self.sign_ins,
+            Some(ReportTable::Access) => &mut self.access,
+            Some(ReportTable::Administration) => &mut self.administration,
+            None => {
+                self.unlisted += 1;
+                return;
+            }
         };
         table.add(|| OtherRow::new(entry, &mut self.cut));
     }
@@ -215,7 +190,8 @@ impl ReportData {
     fn outcome(&mut self, entry: &Entry) {
         let intent = entry.intent_seq.unwrap_or(0);
         if let Some(index) = self.rows_by_intent.get(&intent).copied() {
-            return self.complete(index, entry, false);
+            let outcome = ChangeOutcome::new(entry, &mut self.cut);
+            return self.complete(index, entry, outcome);
         }
         self.count(entry.outcome);
         if self.open_beyond_table.remove(&intent) {
@@ -225,7 +201,7 @@ impl ReportData {
         // The change itself was recorded before these entries.
         let row = self.changes.add(|| ChangeRow {
             without_intent: Some(intent),
-            outcome: Some(ChangeOutcome::new(entry, false, &mut self.cut)),
+            outcome: Some(ChangeOutcome::new(entry, &mut self.cut)),
             ..ChangeRow::new(entry, &mut self.cut)
         });
         self.rows_by_intent.extend(entry.intent_seq.zip(row));
@@ -241,7 +217,11 @@ impl ReportData {
         let intent = entry.intent_seq.unwrap_or(0);
         if let Some(index) = self.rows_by_intent.get(&intent).copied() {
             self.outside += 1;
-            self.complete(index, entry, true);
+            let outcome = ChangeOutcome {
+                outside: true,
+                ..ChangeOutcome::new(entry, &mut self.cut)
+            };
+            self.complete(index, entry, outcome);
         } else if self.open_beyond_table.remove(&intent) {
             self.outside += 1;
             self.count(entry.outcome);
@@ -249,8 +229,7 @@ impl ReportData {
         }
     }
 
-    fn complete(&mut self, index: usize, entry: &Entry, outside: bool) {
-        let outcome = ChangeOutcome::new(entry, outside, &mut self.cut);
+    fn complete(&mut self, index: usize, entry: &Entry, outcome: ChangeOutcome) {
         let Some(row) = self.changes.rows.get_mut(index) else {
             return;
         };
@@ -277,12 +256,140 @@ fn contains(bytes: &[u8], text: &[u8]) -> bool {
     bytes.windows(text.len()).any(|window| window == text)
 }
 
-fn begins_with(action: &str, beginnings: &[&str]) -> bool {
-    beginnings.iter().any(|it| action.starts_with(it))
+/// The tables of entries that are neither a change of a cluster nor a rejection.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ReportTable {
+    /// Changes of who may do what, or of how users sign in.
+    Access,
+    /// Other actions of administrators that auditors ask about.
+    Administration,
+}
+
+const fn table_of(action: AuditAction) -> Option<ReportTable> {
+    match action {
+        AuditAction::SessionRenewed
+        | AuditAction::SessionEnded
+        | AuditAction::IdentityChanged
+        | AuditAction::IdentityRefused
+        | AuditAction::BreakGlassLink
+        | AuditAction::BreakGlassSignIn
+        | AuditAction::BreakGlassRefused
+        | AuditAction::AccountCreated
+        | AuditAction::AccountEnabled
+        | AuditAction::AccountDisabled
+        | AuditAction::AccountGrants
+        | AuditAction::PasswordSet
+        | AuditAction::LinkCreated
+        | AuditAction::PasskeyAdded
+        | AuditAction::PasskeyRemoved
+        | AuditAction::TokenCreated
+        | AuditAction::TokenRevoked
+        | AuditAction::RoleMappingChanged => Some(ReportTable::Access),
+        AuditAction::PlanRequested
+        | AuditAction::PlanProposed
+        | AuditAction::PlanApproved
+        | AuditAction::PlanDenied
+        | AuditAction::PlanStepClaimed
+        | AuditAction::PlanStepDone
+        | AuditAction::PlanStepReopened
+        | AuditAction::PlanConfirmed
+        | AuditAction::PlanPaused
+        | AuditAction::PlanResumed
+        | AuditAction::PlanCancelled
+        | AuditAction::PlanWithdrawn
+        | AuditAction::PlanEnded
+        | AuditAction::PolicyPaused
+        | AuditAction::PolicyResumed
+        | AuditAction::MaintenanceStart
+        | AuditAction::MaintenanceRequested
+        | AuditAction::MaintenanceStarted
+        | AuditAction::MaintenanceForced
+        | AuditAction::MaintenanceEnd
+        | AuditAction::MaintenanceReleased
+        | AuditAction::MaintenanceEnded
+        | AuditAction::SnapshotStored
+        | AuditAction::SnapshotDownloaded
+        | AuditAction::SnapshotUploaded
+        | AuditAction::SnapshotRemoved
+        | AuditAction::RestoreTest
+        | AuditAction::AuditAcknowledged
+        | AuditAction::AuditPersonErased
+        | AuditAction::AuditEntriesRemoved
+        | AuditAction::AuditHoldList
+        | AuditAction::AuditHoldAdded
+        | AuditAction::AuditHoldReleased
+        | AuditAction::AuditKeyList
+        | AuditAction::AuditKeyAdded
+        | AuditAction::AuditKeyRenewed
+        | AuditAction::AuditKeyRetired
+        | AuditAction::ConfigurationReloaded
+        | AuditAction::ClockSet
+        | AuditAction::BackupRestored => Some(ReportTable::Administration),
+        AuditAction::AddLearner
+        | AuditAction::Promote
+        | AuditAction::Demote
+        | AuditAction::Remove
+        | AuditAction::Transfer
+        | AuditAction::Snapshot
+        | AuditAction::Defragment
+        | AuditAction::CheckIntegrity
+        | AuditAction::Compact
+        | AuditAction::Disarm
+        | AuditAction::AcceptCluster
+        | AuditAction::Recover
+        | AuditAction::ApprovalRequested
+        | AuditAction::Approve
+        | AuditAction::Approved
+        | AuditAction::Deny
+        | AuditAction::Denied
+        | AuditAction::ApprovalExpired
+        | AuditAction::ApprovalLapsed
+        | AuditAction::ApprovalVoid
+        | AuditAction::Cancel
+        | AuditAction::ChangeCancelled
+        | AuditAction::ChangeWaitCancelled
+        | AuditAction::Plan
+        | AuditAction::WorkUnreadable
+        | AuditAction::ClusterUnblocked
+        | AuditAction::SnapshotsFound
+        | AuditAction::SnapshotsLost
+        | AuditAction::SnapshotsReleased
+        | AuditAction::SchedulePaused
+        | AuditAction::ScheduleResumed
+        | AuditAction::SignIn
+        | AuditAction::SignOut
+        | AuditAction::StepUp
+        | AuditAction::CrossSite
+        | AuditAction::RefusalsSummarized
+        | AuditAction::ListAccounts
+        | AuditAction::ReadAudit
+        | AuditAction::AuditRead
+        | AuditAction::AuditExported
+        | AuditAction::AuditRemovalFailed
+        | AuditAction::AuditCopyFailed
+        | AuditAction::AuditCopyRestored
+        | AuditAction::AuditCopyBehind
+        | AuditAction::AuditCopyCaughtUp
+        | AuditAction::AuditReportMade
+        | AuditAction::AuditReportFailed
+        | AuditAction::AuditReportRestored
+        | AuditAction::AuditReportDelivered
+        | AuditAction::AuditReportSetAside
+        | AuditAction::AuditReportGivenUp
+        | AuditAction::AuditDeliveryFailed
+        | AuditAction::AuditDeliveryRestored
+        | AuditAction::Started
+        | AuditAction::Stopped
+        | AuditAction::StoreOlder
+        | AuditAction::DatabaseMoved
+        | AuditAction::BackupStarted
+        | AuditAction::BackupCreated
+        | AuditAction::BackupDeleted => None,
+    }
 }
 
 fn failed_to_sign_in(entry: &Entry) -> bool {
     let about_signing_in =
-        entry.action.starts_with("sign_in") || entry.actor.means == AuthMethod::Nobody;
+        entry.has_action(AuditAction::SignIn) || entry.actor.means == AuthMethod::Nobody;
     about_signing_in && matches!(entry.outcome, Some(Outcome::Failed | Outcome::Refused))
 }

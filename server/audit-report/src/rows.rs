@@ -149,21 +149,23 @@ impl ChangeRow {
         };
         self.approvals.extend(approvers(entry));
         // A new member may have got its name only now; a removed one has lost it.
-        let id = entry.member.as_ref().map(|it| it.0.clone());
+        let id = entry.member.as_ref().map(|member| member.0.clone());
         if let Some(name) = member_name(entry).filter(|name| Some(name) != id.as_ref()) {
             self.member = Some(name);
         }
-        self.outcome.replace(outcome).and_then(|it| it.outcome)
+        self.outcome
+            .replace(outcome)
+            .and_then(|previous| previous.outcome)
     }
 }
 
 impl ChangeOutcome {
-    pub fn new(entry: &Entry, outside: bool, cut: &mut u64) -> Self {
+    pub fn new(entry: &Entry, cut: &mut u64) -> Self {
         Self {
             seq: entry.seq,
             outcome: entry.outcome,
             text: shortened(Some(&entry.text), cut).unwrap_or_default(),
-            outside,
+            outside: false,
         }
     }
 }
@@ -175,7 +177,7 @@ impl OtherRow {
             time: entry.time,
             actor: Name::of(&entry.actor),
             means: entry.actor.means,
-            from: Some(entry.source.address().to_owned()).filter(|it| !it.is_empty()),
+            from: Some(entry.source.address().to_owned()).filter(|address| !address.is_empty()),
             action: entry.action.clone(),
             cluster: cluster_and_group(entry),
             member: member_name(entry),
@@ -229,5 +231,5 @@ fn member_name(entry: &Entry) -> Option<String> {
 /// The approvers named in the entry.
 fn approvers(entry: &Entry) -> Vec<Name> {
     let approvals = entry.approvals.iter();
-    approvals.map(|it| Name::of(&it.by)).collect()
+    approvals.map(|approval| Name::of(&approval.by)).collect()
 }

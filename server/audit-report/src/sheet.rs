@@ -40,7 +40,7 @@ pub struct TextLine {
 impl TextLine {
     /// The width in points at this size.
     pub fn width(&self, size: f32) -> f32 {
-        self.glyphs.iter().map(|it| it.width).sum::<f32>() * size / 1000.0
+        self.glyphs.iter().map(|glyph| glyph.width).sum::<f32>() * size / 1000.0
     }
 }
 
@@ -64,9 +64,15 @@ impl Sheet {
             .set_text_matrix([1.0, 0.0, 0.0, 1.0, x, HEIGHT - baseline]);
         let mut rest = line.glyphs.as_slice();
         while let Some(first) = rest.first() {
-            let count = rest.iter().take_while(|it| it.font == first.font).count();
+            let count = rest
+                .iter()
+                .take_while(|glyph| glyph.font == first.font)
+                .count();
             let (run, after) = rest.split_at(count);
-            let bytes: Vec<u8> = run.iter().flat_map(|it| it.id.to_be_bytes()).collect();
+            let bytes: Vec<u8> = run
+                .iter()
+                .flat_map(|glyph| glyph.id.to_be_bytes())
+                .collect();
             let name = FONT_NAMES.get(first.font).copied().unwrap_or(b"F0");
             self.content.set_font(Name(name), size);
             let drawn_bold = line.style == Style::Bold && first.font == CHINESE;

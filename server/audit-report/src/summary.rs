@@ -4,7 +4,7 @@ use quorate_model::audit::Outcome;
 
 use crate::{
     ReportData,
-    layout::{Layout, TextRun},
+    layout::{Anchor, Layout, TextRun},
     names::{Name, Tally},
     sheet::{ACCENT_SOFT, BAD, Colour, INK, MARGIN, MEASURE, MUTED, OK, WARN},
     words::{Words, number},
@@ -45,18 +45,19 @@ pub fn write(layout: &mut Layout, data: &ReportData) {
     let width = (MEASURE - GAP) / 2.0;
     let (top, right) = (layout.y, MARGIN + width + GAP);
     let users = ranked(words, &data.persons, MAX_USERS);
-    bars(layout, (MARGIN, width), words.by_person(), &users);
+    bars(layout, MARGIN, width, words.by_person(), &users);
     let left_end = layout.y;
     layout.y = top;
     bars(
         layout,
-        (right, width),
+        right,
+        width,
         words.by_outcome(),
         &outcomes(words, data),
     );
     layout.space(8.0);
     let clusters = ranked(words, &data.clusters, MAX_CLUSTERS);
-    bars(layout, (right, width), words.by_cluster(), &clusters);
+    bars(layout, right, width, words.by_cluster(), &clusters);
     layout.y = layout.y.max(left_end) + 6.0;
 }
 
@@ -97,7 +98,7 @@ fn ranked(words: Words, tally: &Tally, limit: usize) -> Vec<Bar> {
     bars
 }
 
-fn bars(layout: &mut Layout, (x, width): (f32, f32), title: &str, bars: &[Bar]) {
+fn bars(layout: &mut Layout, x: f32, width: f32, title: &str, bars: &[Bar]) {
     layout.paragraph_in(x, width, &TextRun::new(title).bold().sized(9.5));
     layout.space(4.0);
     let highest = bars.iter().map(|bar| bar.count).max().unwrap_or(0);
@@ -114,7 +115,7 @@ fn bars(layout: &mut Layout, (x, width): (f32, f32), title: &str, bars: &[Bar]) 
         }
         let name = TextRun::new(bar.name.clone()).sized(8.5);
         let identifier = bar.identifier.clone();
-        let identifier = identifier.map(|it| TextRun::new(it).sized(7.0).muted());
+        let identifier = identifier.map(|identifier| TextRun::new(identifier).sized(7.0).muted());
         // A long name leaves room for the identifier.
         let (mut end, mut room) = (x + 5.0, width - 50.0);
         if identifier.is_some() {
@@ -130,7 +131,7 @@ fn bars(layout: &mut Layout, (x, width): (f32, f32), title: &str, bars: &[Bar]) 
             room = IDENTIFIER;
         }
         let count = TextRun::new(number(bar.count)).bold().sized(8.5);
-        layout.place(page, x + width - 5.0, top + 9.6, &count, true);
+        layout.place(page, x + width - 5.0, top + 9.6, &count, Anchor::End);
         layout.y = top + ROW;
     }
     layout.space(8.0);

@@ -21,25 +21,62 @@ pub fn write(layout: &mut Layout, data: &ReportData) {
     changes(layout, data);
     let words = layout.words;
     if data.approved.total > 0 {
-        let texts = (words.approvals(), words.approvals_about(), "");
-        others(layout, data, texts, (&data.approved, Last::Reason));
+        others(
+            layout,
+            data,
+            Section {
+                title: words.approvals(),
+                explanation: words.approvals_about(),
+                if_empty: "",
+                rows: &data.approved,
+                last: Last::Reason,
+            },
+        );
     }
-    let texts = (words.access(), words.access_about(), words.no_access());
-    others(layout, data, texts, (&data.access, Last::Result));
-    let texts = (
-        words.refusals(),
-        words.refusals_about(),
-        words.no_refusals(),
+    others(
+        layout,
+        data,
+        Section {
+            title: words.access(),
+            explanation: words.access_about(),
+            if_empty: words.no_access(),
+            rows: &data.access,
+            last: Last::Result,
+        },
     );
-    others(layout, data, texts, (&data.refusals, Last::Address));
-    let texts = (words.sign_ins(), "", words.no_sign_ins());
-    others(layout, data, texts, (&data.sign_ins, Last::Address));
-    let texts = (
-        words.administration(),
-        words.administration_about(),
-        words.no_administration(),
+    others(
+        layout,
+        data,
+        Section {
+            title: words.refusals(),
+            explanation: words.refusals_about(),
+            if_empty: words.no_refusals(),
+            rows: &data.refusals,
+            last: Last::Address,
+        },
     );
-    others(layout, data, texts, (&data.administration, Last::Result));
+    others(
+        layout,
+        data,
+        Section {
+            title: words.sign_ins(),
+            explanation: "",
+            if_empty: words.no_sign_ins(),
+            rows: &data.sign_ins,
+            last: Last::Address,
+        },
+    );
+    others(
+        layout,
+        data,
+        Section {
+            title: words.administration(),
+            explanation: words.administration_about(),
+            if_empty: words.no_administration(),
+            rows: &data.administration,
+            last: Last::Result,
+        },
+    );
 }
 
 fn changes(layout: &mut Layout, data: &ReportData) {
@@ -167,7 +204,9 @@ fn difference(words: Words, row: &ChangeRow) -> Cell {
     let text = match &row.difference {
         Difference::Changes(changes) => {
             let member = row.member.as_deref();
-            let changes = changes.iter().map(|it| state_change(words, it, member));
+            let changes = changes
+                .iter()
+                .map(|change| state_change(words, change, member));
             return changes
                 .map(|text| TextRun::new(text).sized(SMALL).muted())
                 .collect();
@@ -246,19 +285,30 @@ enum Last {
     Reason,
 }
 
-fn others(
-    layout: &mut Layout,
-    data: &ReportData,
-    (title, about_them, none): (&str, &str, &str),
-    (rows, last): (&Rows<OtherRow, MAX_OTHERS>, Last),
-) {
+/// A table of entries other than changes.
+struct Section<'a> {
+    title: &'a str,
+    explanation: &'a str,
+    if_empty: &'a str,
+    rows: &'a Rows<OtherRow, MAX_OTHERS>,
+    last: Last,
+}
+
+fn others(layout: &mut Layout, data: &ReportData, section: Section) {
+    let Section {
+        title,
+        explanation,
+        if_empty,
+        rows,
+        last,
+    } = section;
     let words = layout.words;
     heading(layout, title);
     if rows.total == 0 {
-        return empty(layout, none);
+        return empty(layout, if_empty);
     }
-    if !about_them.is_empty() {
-        about(layout, about_them);
+    if !explanation.is_empty() {
+        about(layout, explanation);
     }
     notice(layout, rows.notice(words, title));
     layout.space(5.0);

@@ -17,15 +17,14 @@ use quorate_audit_verify::{
 };
 use quorate_model::{
     AuthMethod, Timestamp,
-    audit::{EntryKind, Filter, Outcome},
+    audit::{AuditAction, EntryKind, Filter, Outcome},
 };
-use quorate_test_support::pdf_text::File;
+use quorate_test_base::pdf_text::File;
 use serde_json::{Value, json};
+use strum::VariantArray as _;
 
 use crate::{
-    BundleFile, CheckpointCopy, Language, ReportContext, ReportData,
-    labels::ACTIONS,
-    pdf,
+    BundleFile, CheckpointCopy, Language, ReportContext, ReportData, pdf,
     typeface::{Style, Typefaces},
     words::Words,
 };
@@ -232,7 +231,7 @@ fn report_lists_approvers_of_each_change() {
         (promoted(5, 4), true),
     ]);
     let approvers = data.changes.rows[0].approvals.iter();
-    let approvers: Vec<&str> = approvers.map(|it| it.text.as_str()).collect();
+    let approvers: Vec<&str> = approvers.map(|name| name.text.as_str()).collect();
     assert_eq!(approvers, ["dana", "erin"]);
     assert_eq!((data.approved.rows.len(), data.approved.total), (2, 2));
     let text = text_of(&made_in(Language::English, &data, &Filter::default()));
@@ -383,7 +382,7 @@ fn fonts_have_glyphs_for_all_labels() {
     for language in Language::ALL {
         let words = Words(language);
         let mut labels: Vec<String> = words.labels().into_iter().map(str::to_owned).collect();
-        labels.extend(EntryKind::ALL.map(|it| words.kind(it).to_owned()));
+        labels.extend(EntryKind::ALL.map(|kind| words.kind(kind).to_owned()));
         for outcome in [
             Outcome::Succeeded,
             Outcome::Failed,
@@ -401,7 +400,11 @@ fn fonts_have_glyphs_for_all_labels() {
         ] {
             labels.push(words.means(means).to_owned());
         }
-        labels.extend(ACTIONS.map(|(action, _, _)| words.action_on(action, "n1")));
+        labels.extend(
+            AuditAction::VARIANTS
+                .iter()
+                .map(|action| words.action_on(action.as_str(), "n1")),
+        );
         for text in [
             words.left_out(1),
             words.after_it(9),

@@ -165,15 +165,21 @@ impl Font {
         Ok(table.ok_or(ReportError::Font)?.to_vec())
     }
 
-    /// Ascender, descender and bounding box of all glyphs, in thousandths.
-    pub fn measures(&self) -> (f32, f32, [f32; 4]) {
+    pub fn measures(&self) -> FontMeasures {
         let unit = 1000.0 / f32::from(self.face.units_per_em());
         let measure = |value: i16| f32::from(value) * unit;
         let all = self.face.global_bounding_box();
-        (
-            measure(self.face.ascender()),
-            measure(self.face.descender()),
-            [all.x_min, all.y_min, all.x_max, all.y_max].map(measure),
-        )
+        FontMeasures {
+            ascent: measure(self.face.ascender()),
+            descent: measure(self.face.descender()),
+            bounding_box: [all.x_min, all.y_min, all.x_max, all.y_max].map(measure),
+        }
     }
+}
+
+/// Of all glyphs, in thousandths.
+pub struct FontMeasures {
+    pub ascent: f32,
+    pub descent: f32,
+    pub bounding_box: [f32; 4],
 }

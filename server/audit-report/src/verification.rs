@@ -5,7 +5,7 @@ use quorate_model::{Timestamp, audit::Filter};
 
 use crate::{
     BundleFile, ReportContext, ReportData,
-    layout::{Layout, TextRun},
+    layout::{Anchor, Layout, TextRun},
     sheet::{MARGIN, MEASURE},
 };
 
@@ -47,7 +47,13 @@ fn step(layout: &mut Layout, number: &str, text: &str) {
     const INDENT: f32 = 14.0;
     let (page, top) = (layout.pages().saturating_sub(1), layout.y);
     let number = TextRun::new(number).bold().sized(9.0);
-    layout.place(page, MARGIN, top + number.size * 1.04, &number, false);
+    layout.place(
+        page,
+        MARGIN,
+        top + number.size * 1.04,
+        &number,
+        Anchor::Start,
+    );
     let text = TextRun::new(text).sized(9.0);
     layout.paragraph_in(MARGIN + INDENT, MEASURE - INDENT, &text);
     layout.space(4.0);
@@ -76,7 +82,7 @@ fn details(layout: &mut Layout, context: &ReportContext<'_>) {
 
 /// The conditions of the filter, by the names of the command-line options.
 fn conditions(filter: &Filter) -> Vec<(&'static str, String)> {
-    let time = |time: Option<Timestamp>| time.map(|it| it.to_string());
+    let time = |time: Option<Timestamp>| time.map(|time| time.to_string());
     let single = [
         ("from", time(filter.from)),
         ("to", time(filter.to)),
@@ -87,7 +93,7 @@ fn conditions(filter: &Filter) -> Vec<(&'static str, String)> {
     ];
     let kinds = filter.kinds.iter();
     let kinds = kinds.map(|kind| ("kind", Some(kind.as_str().to_owned())));
-    let outcome = filter.outcome.map(|it| it.as_str().to_owned());
+    let outcome = filter.outcome.map(|outcome| outcome.as_str().to_owned());
     let all = single
         .into_iter()
         .chain(kinds)

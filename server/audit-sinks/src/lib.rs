@@ -15,7 +15,7 @@ use std::time::Duration;
 pub use json_webhook::JsonWebhook;
 pub use object_storage::{Lock, LockMode, ObjectStorage, ObjectStorageSettings};
 use quorate_model::Secret;
-pub use syslog::{Syslog, SyslogSettings, Transport};
+pub use syslog::{Syslog, SyslogSettings, SyslogTransport};
 pub use webhook::{Webhook, WebhookSettings, signature};
 
 /// Time limit of one request for a copy; shorter than the time that `control` waits.

@@ -7,22 +7,32 @@
 
 use std::{
     collections::VecDeque,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use futures::future::BoxFuture;
 use quorate_audit_log::copies::{AuditSink, CopyDelivery, DeliveryContent, SinkSettings};
+use quorate_model::remote;
+use rustls_platform_verifier::ConfigVerifierExt as _;
 use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
+    net::TcpStream,
     sync::Mutex,
+    time::timeout,
+};
+use tokio_rustls::{
+    TlsConnector,
+    rustls::{
+        ClientConfig, RootCertStore,
+        pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
+    },
 };
 
-use crate::{SinkError, TlsCredentials};
+use crate::{CONNECT, SinkError, TlsCredentials};
 
-mod connection;
 mod message;
 
-use connection::{Connector, Stream};
 use message::Sender;
 
 /// How long to wait for a close by the peer after a message.
@@ -35,7 +45,7 @@ const MAX_UNCONFIRMED_BYTES: usize = 2 * 1024 * 1024;
 
 /// The transport protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Transport {
+pub enum SyslogTransport {
     Tls,
     /// Unencrypted; the configuration allows it only on this machine.
     Tcp,
@@ -43,7 +53,7 @@ pub enum Transport {
 
 pub struct SyslogSettings {
     pub sink: SinkSettings,
-    pub transport: Transport,
+    pub transport: SyslogTransport,
     pub host: String,
     pub port: u16,
     pub tls: TlsCredentials,
@@ -58,7 +68,7 @@ pub struct Syslog {
 #[derive(Default)]
 struct State {
     sender: Sender,
-    open: Option<Box<dyn Stream>>,
+    open: Option<Box<dyn SyslogStream>>,
     /// Recently written messages with their time.
     unconfirmed: VecDeque<(Instant, Vec<u8>)>,
 }
@@ -153,7 +163,7 @@ impl State {
     }
 }
 
-async fn write(stream: &mut Box<dyn Stream>, bytes: &[u8]) -> Result<(), String> {
+async fn write(stream: &mut Box<dyn SyslogStream>, bytes: &[u8]) -> Result<(), String> {
     let both = async {
         stream.write_all(bytes).await?;
         stream.flush().await
@@ -163,7 +173,7 @@ async fn write(stream: &mut Box<dyn Stream>, bytes: &[u8]) -> Result<(), String>
 }
 
 /// Whether the peer has not closed the connection. A receiver sends no data.
-async fn is_open(stream: &mut Box<dyn Stream>, listen: Duration) -> bool {
+async fn is_open(stream: &mut Box<dyn SyslogStream>, listen: Duration) -> bool {
     let mut some = [0; 256];
     match tokio::time::timeout(listen, stream.read(&mut some)).await {
         Ok(Ok(0) | Err(_)) => false,
@@ -179,6 +189,97 @@ impl AuditSink for Syslog {
     fn store<'a>(&'a self, delivery: &'a CopyDelivery) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(self.send(delivery))
     }
+}
+
+pub trait SyslogStream: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> SyslogStream for T {}
+
+pub struct Connector {
+    host: String,
+    port: u16,
+    tls: Option<(TlsConnector, ServerName<'static>)>,
+}
+
+impl Connector {
+    pub fn new(settings: &SyslogSettings) -> Result<Self, SinkError> {
+        let tls = match settings.transport {
+            SyslogTransport::Tls => Some((
+                TlsConnector::from(Arc::new(configured(&settings.tls)?)),
+                server(&settings.host)?,
+            )),
+            SyslogTransport::Tcp => None,
+        };
+        Ok(Self {
+            host: settings.host.clone(),
+            port: settings.port,
+            tls,
+        })
+    }
+
+    pub async fn connect(&self) -> Result<Box<dyn SyslogStream>, String> {
+        let connected = timeout(CONNECT, self.reach()).await;
+        let connected = connected.unwrap_or_else(|_| Err(std::io::ErrorKind::TimedOut.into()));
+        connected.map_err(|error| match error.kind() {
+            std::io::ErrorKind::TimedOut => "no response in time".to_owned(),
+            _ => format!("it is unreachable: {}", remote::connection_cause(&error)),
+        })
+    }
+
+    async fn reach(&self) -> std::io::Result<Box<dyn SyslogStream>> {
+        let stream = TcpStream::connect((self.host.as_str(), self.port)).await?;
+        stream.set_nodelay(true)?;
+        Ok(match &self.tls {
+            Some((connector, server)) => Box::new(connector.connect(server.clone(), stream).await?),
+            None => Box::new(stream),
+        })
+    }
+}
+
+fn server(host: &str) -> Result<ServerName<'static>, SinkError> {
+    let plain = host.trim_start_matches('[').trim_end_matches(']');
+    ServerName::try_from(plain.to_owned()).map_err(wrong)
+}
+
+fn configured(tls: &TlsCredentials) -> Result<ClientConfig, SinkError> {
+    // Fails only if a provider is already installed.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let (certificates, key) = match &tls.identity {
+        Some(pem) => {
+            let pem = pem.reveal().as_bytes();
+            let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+            let key = PrivateKeyDer::from_pem_slice(pem).map_err(wrong)?;
+            (chain.map_err(wrong)?, Some(key))
+        }
+        None => (Vec::new(), None),
+    };
+    let builder = ClientConfig::builder();
+    let builder = match &tls.authorities {
+        Some(pem) => {
+            let mut roots = RootCertStore::empty();
+            for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
+                roots.add(certificate.map_err(wrong)?).map_err(wrong)?;
+            }
+            builder.with_root_certificates(roots)
+        }
+        None if key.is_none() => return ClientConfig::with_platform_verifier().map_err(wrong),
+        None => {
+            return Err(SinkError::Certificates(
+                "a client certificate requires the receiver's certificate authority, too"
+                    .to_owned(),
+            ));
+        }
+    };
+    match key {
+        Some(key) => builder
+            .with_client_auth_cert(certificates, key)
+            .map_err(wrong),
+        None => Ok(builder.with_no_client_auth()),
+    }
+}
+
+fn wrong(error: impl std::fmt::Display) -> SinkError {
+    SinkError::Certificates(error.to_string())
 }
 
 #[cfg(test)]
@@ -197,7 +298,7 @@ mod tests {
         let left: Vec<u8> = state
             .unconfirmed
             .iter()
-            .flat_map(|(_, it)| it.clone())
+            .flat_map(|(_, message)| message.clone())
             .collect();
         assert_eq!(left, b"bc");
         let at = first + Duration::from_secs(71);

@@ -227,7 +227,7 @@ mod tests {
     fn archive_members_are_found_at_their_offsets() {
         let bytes = written();
         let ranges = ranges(&mut Cursor::new(&bytes), &["a", "b", "c"]).unwrap();
-        let sizes: Vec<u64> = ranges.iter().map(|it| it.size).collect();
+        let sizes: Vec<u64> = ranges.iter().map(|range| range.size).collect();
         assert_eq!(sizes, [3, 512, 0]);
         assert_eq!(&bytes[512..515], b"one");
     }
@@ -243,7 +243,7 @@ mod tests {
         assert!(read(&bytes[..bytes.len() - 1], &["a", "b", "c"]).is_err());
         assert!(read(&[bytes.as_slice(), &[0]].concat(), &["a", "b", "c"]).is_err());
         let content = (512..515).chain(1536..2048);
-        for at in (0..bytes.len()).filter(|at| !content.clone().any(|it| it == *at)) {
+        for at in (0..bytes.len()).filter(|at| !content.clone().any(|position| position == *at)) {
             let mut changed = bytes.clone();
             changed[at] ^= 0x10;
             assert!(read(&changed, &["a", "b", "c"]).is_err(), "byte {at}");

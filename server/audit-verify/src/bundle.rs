@@ -56,17 +56,29 @@ pub enum BundleError {
 
 /// A run of hidden entries: hashes of the largest subtrees they fill, in order.
 #[derive(Default)]
-struct Gap {
-    /// Level, index at that level, hash.
-    nodes: Vec<(u32, u64, Hash)>,
+struct PendingGap {
+    nodes: Vec<Subtree>,
     /// Sizes at which a root is known. No subtree may cross them.
     cuts: Vec<u64>,
 }
 
-impl Gap {
+/// The hash of the `2^level` entries that begin at `index * 2^level`.
+#[derive(Clone, Copy)]
+pub(crate) struct Subtree {
+    pub(crate) level: u32,
+    pub(crate) index: u64,
+    pub(crate) hash: Hash,
+}
+
+impl PendingGap {
     fn add(&mut self, index: u64, leaf: Hash) {
         let (mut level, mut index, mut hash) = (0, index, leaf);
-        while let Some((before, left, left_hash)) = self.nodes.last().copied() {
+        while let Some(Subtree {
+            level: before,
+            index: left,
+            hash: left_hash,
+        }) = self.nodes.last().copied()
+        {
             let neighbours = before == level && left.is_multiple_of(2) && left + 1 == index;
             if !neighbours || self.is_cut(level, left) {
                 break;
@@ -76,7 +88,7 @@ impl Gap {
             level += 1;
             index = left / 2;
         }
-        self.nodes.push((level, index, hash));
+        self.nodes.push(Subtree { level, index, hash });
     }
 
     /// Whether a cut is inside the parent of node `left` and its right neighbour.
@@ -86,7 +98,7 @@ impl Gap {
     }
 
     fn write(&mut self, out: &mut impl Write) -> io::Result<()> {
-        for (level, index, hash) in self.nodes.drain(..) {
+        for Subtree { level, index, hash } in self.nodes.drain(..) {
             writeln!(out, "{level} {index} {hash}")?;
         }
         Ok(())
@@ -99,7 +111,7 @@ pub struct Bundle<W: Write + Seek, S: Write> {
     records: Started,
     side_file: io::BufWriter<S>,
     frontier: Frontier,
-    gap: Gap,
+    gap: PendingGap,
     blocks: Vec<Hash>,
     entries: u64,
     /// Entries whose bytes were removed from the log.
@@ -137,7 +149,7 @@ impl<W: Write + Seek, S: Read + Write + Seek> Bundle<W, S> {
             records,
             side_file: io::BufWriter::new(side_file),
             frontier: Frontier::default(),
-            gap: Gap::default(),
+            gap: PendingGap::default(),
             blocks: Vec::new(),
             entries: 0,
             removed: 0,
@@ -181,7 +193,8 @@ impl<W: Write + Seek, S: Read + Write + Seek> Bundle<W, S> {
     }
 
     fn names(&mut self, bytes: &[u8]) {
-        let parts = serde_json::from_slice::<Sealed<'_>>(bytes).map_or(Vec::new(), |it| it.sealed);
+        let parts =
+            serde_json::from_slice::<Sealed<'_>>(bytes).map_or(Vec::new(), |entry| entry.sealed);
         for (id, _) in parts.iter().filter_map(|part| personal::split(part)) {
             if !self.named.contains(id) {
                 self.named.insert(id.to_owned());
@@ -218,9 +231,9 @@ impl<W: Write + Seek, S: Read + Write + Seek> Bundle<W, S> {
             .blocks
             .iter()
             .filter(|_| whole)
-            .map(|it| format!("{it}\n"))
+            .map(|hash| format!("{hash}\n"))
             .collect();
-        let keys: String = ending.keys.iter().map(|it| format!("{it}\n")).collect();
+        let keys: String = ending.keys.iter().map(|key| format!("{key}\n")).collect();
         let notes = [ending.earlier, &[ending.note.to_owned()]]
             .concat()
             .concat();

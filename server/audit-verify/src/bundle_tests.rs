@@ -227,7 +227,7 @@ fn finds_and_locates_changed_bundle_entries() {
     let at = |text: &str| {
         bytes
             .windows(text.len())
-            .position(|it| it == text.as_bytes())
+            .position(|window| window == text.as_bytes())
             .unwrap()
     };
     let mut changed = bytes.clone();

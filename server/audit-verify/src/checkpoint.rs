@@ -1,7 +1,7 @@
 //! Signed checkpoints (c2sp.org/tlog-checkpoint): the size and root of a log at one time.
 
 use crate::{
-    note::{Note, NoteError, SigningKey},
+    note::{NoteError, SignedNote, SigningKey},
     tree::Hash,
 };
 
@@ -23,14 +23,14 @@ impl Checkpoint {
     }
 
     /// # Errors
-    /// As [`Note::sign`].
+    /// As [`SignedNote::sign`].
     pub fn sign(&self, keys: &[SigningKey]) -> Result<String, NoteError> {
-        Note::sign(&self.text(), keys)
+        SignedNote::sign(&self.text(), keys)
     }
 
     /// Parses the note without checking signatures. Accepts exactly three lines in canonical form.
     #[must_use]
-    pub fn of(note: &Note) -> Option<Self> {
+    pub fn of(note: &SignedNote) -> Option<Self> {
         let mut lines = note.text().lines();
         let read = Self {
             origin: lines.next()?.to_owned(),
@@ -45,14 +45,14 @@ impl Checkpoint {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Signed {
     pub checkpoint: Checkpoint,
-    pub note: Note,
+    pub note: SignedNote,
 }
 
 impl Signed {
     /// # Errors
     /// `Malformed` if the text is not a note, or the note not a checkpoint.
     pub fn parse(text: &str) -> Result<Self, NoteError> {
-        let note = Note::parse(text)?;
+        let note = SignedNote::parse(text)?;
         let checkpoint = Checkpoint::of(&note).ok_or(NoteError::Malformed)?;
         Ok(Self { checkpoint, note })
     }
@@ -118,7 +118,7 @@ mod tests {
         assert_eq!(signed.checkpoint, at(7));
         for other in ["07", "+7", " 7", "7 ", "-7", "7\nmore"] {
             let text = at(7).text().replacen("\n7\n", &format!("\n{other}\n"), 1);
-            let note = Note::parse(&Note::sign(&text, &[key()]).unwrap()).unwrap();
+            let note = SignedNote::parse(&SignedNote::sign(&text, &[key()]).unwrap()).unwrap();
             assert_eq!(Checkpoint::of(&note), None, "{other:?}");
         }
     }
@@ -130,7 +130,7 @@ mod tests {
             .collect();
         for joint in ["", "\n", "\n\n"] {
             let all = Signed::all(&notes.join(joint)).unwrap();
-            let sizes: Vec<u64> = all.iter().map(|it| it.checkpoint.size).collect();
+            let sizes: Vec<u64> = all.iter().map(|signed| signed.checkpoint.size).collect();
             assert_eq!(sizes, [1, 2, 3]);
         }
         assert!(Signed::all("").unwrap().is_empty());

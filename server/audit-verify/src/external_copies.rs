@@ -33,7 +33,7 @@ struct CheckpointLine {
 }
 
 #[derive(Deserialize)]
-struct Head {
+struct CopiedHead {
     seq: u64,
 }
 
@@ -71,7 +71,7 @@ impl ExternalCopies {
                 _ => self.cut += 1,
             }
         } else if let Some(entry) = from(ENTRY) {
-            match serde_json::from_str::<Head>(entry) {
+            match serde_json::from_str::<CopiedHead>(entry) {
                 Ok(head) => self.entry(head.seq, leaf(entry.as_bytes())),
                 Err(_) => self.cut += 1,
             }

@@ -4,7 +4,7 @@
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    note::{Note, NoteError, SigningKey},
+    note::{NoteError, SignedNote, SigningKey},
     tree::Hash,
 };
 
@@ -54,14 +54,14 @@ impl Manifest {
     }
 
     /// # Errors
-    /// As [`Note::sign`].
+    /// As [`SignedNote::sign`].
     pub fn sign(&self, keys: &[SigningKey]) -> Result<String, NoteError> {
-        Note::sign(&self.text(), keys)
+        SignedNote::sign(&self.text(), keys)
     }
 
     /// Parses the note without checking signatures. Accepts only the canonical form.
     #[must_use]
-    pub fn of(note: &Note) -> Option<Self> {
+    pub fn of(note: &SignedNote) -> Option<Self> {
         let mut lines = note.text().lines();
         let origin = lines.next()?.to_owned();
         lines.next().filter(|line| *line == FORMAT)?;
@@ -188,7 +188,7 @@ mod tests {
             "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad 3 records.jsonl";
         assert!(manifest.text().contains(expected), "{}", manifest.text());
         let key = SigningKey::of_seed("example.com/log", [1; 32]).unwrap();
-        let note = Note::parse(&manifest.sign(&[key]).unwrap()).unwrap();
+        let note = SignedNote::parse(&manifest.sign(&[key]).unwrap()).unwrap();
         assert_eq!(Manifest::of(&note), Some(manifest.clone()));
         for (from, to) in [
             ("size 12", "size 012"),
@@ -198,7 +198,7 @@ mod tests {
         ] {
             let key = SigningKey::of_seed("example.com/log", [1; 32]).unwrap();
             let other = manifest.text().replacen(from, to, 1);
-            let note = Note::parse(&Note::sign(&other, &[key]).unwrap()).unwrap();
+            let note = SignedNote::parse(&SignedNote::sign(&other, &[key]).unwrap()).unwrap();
             assert_eq!(Manifest::of(&note), None, "{to}");
         }
     }

@@ -192,14 +192,14 @@ impl std::fmt::Debug for SigningKey {
     }
 }
 
-/// A parsed note. Do not trust its text before [`Note::signers`] succeeds.
+/// A parsed note. Do not trust its text before [`SignedNote::signers`] succeeds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Note {
+pub struct SignedNote {
     text: String,
     signatures: Vec<(KeyId, Vec<u8>)>,
 }
 
-impl Note {
+impl SignedNote {
     /// Signs `text`, which must end in a newline, with every key.
     ///
     /// # Errors
@@ -237,7 +237,7 @@ impl Note {
         })
     }
 
-    /// The text; trust it only after [`Note::signers`].
+    /// The text; trust it only after [`SignedNote::signers`].
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
@@ -310,11 +310,11 @@ mod tests {
     fn keys_and_signatures_match_published_examples() {
         assert_eq!(key().public().to_string(), PUBLIC_KEY);
         assert_eq!(key().reveal(), PRIVATE_KEY);
-        let signed = Note::sign(TEXT, &[key()]).unwrap();
+        let signed = SignedNote::sign(TEXT, &[key()]).unwrap();
         assert_eq!(signed, format!("{TEXT}\n{SIGNATURE}"));
         for (note, key) in [(signed.as_str(), PUBLIC_KEY), (OTHER_NOTE, OTHER_KEY)] {
             let keys = [VerifierKey::parse(key).unwrap()];
-            let note = Note::parse(note).unwrap();
+            let note = SignedNote::parse(note).unwrap();
             assert_eq!(note.signers(&keys).unwrap(), [&keys[0]]);
         }
     }
@@ -336,9 +336,9 @@ mod tests {
 
     #[test]
     fn rejects_signature_of_changed_text() {
-        let signed = Note::sign(TEXT, &[key()]).unwrap();
+        let signed = SignedNote::sign(TEXT, &[key()]).unwrap();
         let keys = [key().public().clone()];
-        let changed = Note::parse(&signed.replacen("answer", "ansver", 1)).unwrap();
+        let changed = SignedNote::parse(&signed.replacen("answer", "ansver", 1)).unwrap();
         assert!(matches!(
             changed.signers(&keys),
             Err(NoteError::WrongSignature(_))
@@ -349,11 +349,11 @@ mod tests {
     fn ignores_unknown_signatures_but_rejects_invalid_known_ones() {
         let mine = key();
         let second = SigningKey::of_seed("PeterNeumann", [7; 32]).unwrap();
-        let signed = Note::sign(
+        let signed = SignedNote::sign(
             TEXT,
             &[key(), SigningKey::of_seed("PeterNeumann", [7; 32]).unwrap()],
         );
-        let note = Note::parse(&signed.unwrap()).unwrap();
+        let note = SignedNote::parse(&signed.unwrap()).unwrap();
         let (first, both) = (
             [mine.public().clone()],
             [mine.public().clone(), second.public().clone()],
@@ -370,7 +370,7 @@ mod tests {
 
     #[test]
     fn rejects_malformed_signed_notes() {
-        let good = Note::sign(TEXT, &[key()]).unwrap();
+        let good = SignedNote::sign(TEXT, &[key()]).unwrap();
         for wrong in [
             "",
             "text\n",
@@ -384,10 +384,10 @@ mod tests {
             &format!("{good}trailing\n"),
             &good.replace("x08g", "x08"),
         ] {
-            assert!(Note::parse(wrong).is_err(), "{wrong:?}");
+            assert!(SignedNote::parse(wrong).is_err(), "{wrong:?}");
         }
-        assert!(Note::sign("no newline", &[key()]).is_err());
-        assert!(Note::sign(TEXT, &[]).is_err());
+        assert!(SignedNote::sign("no newline", &[key()]).is_err());
+        assert!(SignedNote::sign(TEXT, &[]).is_err());
         assert!(SigningKey::of_seed("two words", [1; 32]).is_err());
     }
 

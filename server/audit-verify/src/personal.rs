@@ -7,15 +7,23 @@
 //! ciphertext of a small JSON object. A box opens only for its own entry and person: the associated data are
 //! the line `quorate sealed part`, KEY, the entry's number and its id, each followed by a newline.
 
-use quorate_model::{Actor, audit::Entry};
+use std::collections::BTreeMap;
+
+use base64::{
+    Engine as _,
+    engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD},
+};
+use quorate_model::{
+    Actor,
+    audit::{ERASED, Entry},
+};
+use ring::{
+    aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
+    rand::{SecureRandom as _, SystemRandom},
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-
-mod key;
-mod people;
-
-pub use key::{PersonKey, split};
-pub use people::People;
+use sha2::{Digest as _, Sha256};
 
 const BOX_HEAD: &str = "quorate sealed part";
 /// JSON pointers to user names in a recorded request: an account, or a filter of reads and exports.
@@ -223,6 +231,168 @@ fn masked(text: &str, name: &str) -> Option<String> {
     }
     result.push_str(rest);
     found.then_some(result)
+}
+
+const HEAD: &[u8] = b"quorate person key\n";
+
+/// The key of one person. Only [`People::text`] outputs it.
+#[derive(Clone)]
+pub struct PersonKey {
+    id: String,
+    bytes: [u8; 32],
+    key: LessSafeKey,
+}
+
+impl std::fmt::Debug for PersonKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "PersonKey({})", self.id)
+    }
+}
+
+impl PersonKey {
+    /// # Errors
+    /// `NoRandom`.
+    pub fn fresh() -> Result<Self, PersonalError> {
+        let mut bytes = [0; 32];
+        let random = SystemRandom::new();
+        random
+            .fill(&mut bytes)
+            .map_err(|_| PersonalError::NoRandom)?;
+        Self::of_bytes(&bytes)
+    }
+
+    /// # Errors
+    /// `NoKey` unless `bytes` has 32 bytes.
+    pub fn of_bytes(bytes: &[u8]) -> Result<Self, PersonalError> {
+        let bytes: [u8; 32] = bytes.try_into().map_err(|_| PersonalError::NoKey)?;
+        let mut hasher = Sha256::new();
+        hasher.update(HEAD);
+        hasher.update(bytes);
+        let digest: [u8; 32] = hasher.finalize().into();
+        let id = URL_SAFE_NO_PAD.encode(digest.get(..24).unwrap_or_default());
+        let key = UnboundKey::new(&CHACHA20_POLY1305, &bytes).map_err(|_| PersonalError::NoKey)?;
+        Ok(Self {
+            id,
+            bytes,
+            key: LessSafeKey::new(key),
+        })
+    }
+
+    #[must_use]
+    pub fn id(&self) -> &str {
+        &self.id
+    }
+
+    /// The raw key, for storage.
+    #[must_use]
+    pub const fn bytes(&self) -> &[u8; 32] {
+        &self.bytes
+    }
+
+    /// Seals a part for an entry.
+    ///
+    /// # Errors
+    /// `NoRandom`, `CannotSeal`.
+    pub fn seal(&self, personal: &Personal, to: &Binding) -> Result<String, PersonalError> {
+        let mut nonce = [0; NONCE_LEN];
+        let random = SystemRandom::new();
+        random
+            .fill(&mut nonce)
+            .map_err(|_| PersonalError::NoRandom)?;
+        let mut text = serde_json::to_vec(personal).map_err(|_| PersonalError::CannotSeal)?;
+        let nonce_given = Nonce::assume_unique_for_key(nonce);
+        self.key
+            .seal_in_place_append_tag(nonce_given, Aad::from(to.data(&self.id)), &mut text)
+            .map_err(|_| PersonalError::CannotSeal)?;
+        let mut part = self.id.clone();
+        part.push('.');
+        STANDARD.encode_string([nonce.as_slice(), &text].concat(), &mut part);
+        Ok(part)
+    }
+
+    /// Opens a box; `None` if it belongs to another key or entry.
+    #[must_use]
+    pub fn open(&self, sealed: &str, of: &Binding) -> Option<Personal> {
+        let mut bytes = STANDARD.decode(sealed).ok()?;
+        let (nonce, text) = bytes.split_at_mut_checked(NONCE_LEN)?;
+        let nonce = Nonce::try_assume_unique_for_key(nonce).ok()?;
+        let further = Aad::from(of.data(&self.id));
+        let text = self.key.open_in_place(nonce, further, text).ok()?;
+        serde_json::from_slice(text).ok()
+    }
+}
+
+/// Splits a part into key id and box.
+#[must_use]
+pub fn split(part: &str) -> Option<(&str, &str)> {
+    part.split_once('.').filter(|(id, _)| id.len() == 32)
+}
+
+/// Existing keys by id.
+#[derive(Clone, Debug, Default)]
+pub struct People(BTreeMap<String, PersonKey>);
+
+impl People {
+    pub fn add(&mut self, key: PersonKey) {
+        self.0.insert(key.id().to_owned(), key);
+    }
+
+    #[must_use]
+    pub fn key(&self, id: &str) -> Option<&PersonKey> {
+        self.0.get(id)
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Restores sealed data for which a key exists. Parts without a key stay sealed: the person was erased.
+    pub fn open(&self, entry: &mut Entry) {
+        self.open_with(&Self::default(), entry);
+    }
+
+    /// Like [`Self::open`], also with the keys of `more`.
+    pub fn open_with(&self, more: &Self, entry: &mut Entry) {
+        let mut left = Vec::new();
+        let binding = Binding::of(entry);
+        for part in std::mem::take(&mut entry.sealed) {
+            let opened = split(&part).and_then(|(id, sealed)| {
+                let key = self.key(id).or_else(|| more.key(id))?;
+                key.open(sealed, &binding)
+            });
+            match opened {
+                Some(personal) => personal.restore_into(entry),
+                None => left.push(part),
+            }
+        }
+        let approvers = entry.approvals.iter_mut().map(|approval| &mut approval.by);
+        for actor in approvers.chain([&mut entry.actor]) {
+            if !left.is_empty() && actor.name.is_empty() {
+                ERASED.clone_into(&mut actor.name);
+            }
+        }
+        entry.sealed = left;
+    }
+
+    /// The list in a bundle: id and base64 of the key, one per line, sorted by id.
+    #[must_use]
+    pub fn text(&self, includes: impl Fn(&str) -> bool) -> String {
+        let keys = self.0.values().filter(|key| includes(key.id()));
+        let line = |key: &PersonKey| format!("{} {}\n", key.id(), STANDARD.encode(key.bytes()));
+        keys.map(line).collect()
+    }
+
+    /// Accepts only the canonical form, and no key under another's id.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        let mut people = Self::default();
+        for line in text.lines() {
+            let (_, key) = line.split_once(' ')?;
+            people.add(PersonKey::of_bytes(&STANDARD.decode(key).ok()?).ok()?);
+        }
+        (people.text(|_| true) == text).then_some(people)
+    }
 }
 
 #[cfg(test)]

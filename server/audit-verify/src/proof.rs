@@ -183,8 +183,8 @@ mod tests {
 
     fn root_of(leaves: &[Hash]) -> Hash {
         let mut frontier = Frontier::default();
-        for it in leaves {
-            frontier.append(*it);
+        for leaf in leaves {
+            frontier.append(*leaf);
         }
         frontier.root()
     }
@@ -212,7 +212,14 @@ mod tests {
     #[test]
     fn proofs_match_the_published_examples() {
         let tree = published_leaves();
-        let of = |hashes: &[&str]| Some(hashes.iter().map(|it| published(it)).collect::<Vec<_>>());
+        let of = |hashes: &[&str]| {
+            Some(
+                hashes
+                    .iter()
+                    .map(|hash| published(hash))
+                    .collect::<Vec<_>>(),
+            )
+        };
         let a = "96a296d224f285c67bee93c30f8a309157f0daa35dc5b87e410b78630a09cfc7";
         let b = "5f083f0a1a33ca076a95279832580db3e0ef4584bdff1f54c8a360f50de3031e";
         let c = "6b47aaf29ee3c2af9af889bc1fb9254dabd31177f16232dd6aab035ca39bf6e4";

@@ -111,7 +111,7 @@ impl Report {
 
     /// Whether an external root matches at this size or a larger one.
     pub(crate) fn has_external_match_from(&self, size: u64) -> bool {
-        self.outside.iter().any(|it| *it >= size)
+        self.outside.iter().any(|covered| *covered >= size)
     }
 
     pub(crate) fn record_succession(&mut self, key: String, size: u64) {

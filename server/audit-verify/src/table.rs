@@ -21,7 +21,10 @@ pub fn row(entry: &Entry) -> String {
     cell(&mut row, &entry.time.to_string());
     cell(&mut row, entry.kind.as_str());
     cell(&mut row, &entry.action);
-    cell(&mut row, entry.outcome.map_or("", |it| it.as_str()));
+    cell(
+        &mut row,
+        entry.outcome.map_or("", |outcome| outcome.as_str()),
+    );
     cell(&mut row, &entry.actor.issuer);
     cell(&mut row, &entry.actor.subject);
     cell(&mut row, &entry.actor.name);
@@ -36,9 +39,9 @@ pub fn row(entry: &Entry) -> String {
         cell(&mut row, text.as_deref().unwrap_or_default());
     }
     for text in [
-        entry.cluster.as_ref().map(|it| &it.0),
-        entry.member.as_ref().map(|it| &it.0),
-        entry.change.as_ref().map(|it| &it.0),
+        entry.cluster.as_ref().map(|cluster| &cluster.0),
+        entry.member.as_ref().map(|member| &member.0),
+        entry.change.as_ref().map(|change| &change.0),
     ] {
         cell(&mut row, text.map_or("", String::as_str));
     }
@@ -62,9 +65,18 @@ pub fn row(entry: &Entry) -> String {
 fn context_cells(row: &mut String, entry: &Entry) {
     cell(
         row,
-        &entry.origin.map(|it| enum_name(&it)).unwrap_or_default(),
+        &entry
+            .origin
+            .map(|origin| enum_name(&origin))
+            .unwrap_or_default(),
     );
-    cell(row, entry.source.assurance.map_or("", |it| it.as_str()));
+    cell(
+        row,
+        entry
+            .source
+            .assurance
+            .map_or("", |assurance| assurance.as_str()),
+    );
     cell(row, &list(&entry.grants));
     cell(row, &list(&entry.approvals));
     cell(
@@ -73,7 +85,9 @@ fn context_cells(row: &mut String, entry: &Entry) {
     );
     cell(row, &number(entry.running_ms));
     cell(row, &number(entry.took_ms));
-    let synced = entry.clock_synced.map(|it| if it { "yes" } else { "no" });
+    let synced = entry
+        .clock_synced
+        .map(|is_synced| if is_synced { "yes" } else { "no" });
     cell(row, synced.unwrap_or_default());
     cell(row, &number(entry.schema.map(u64::from)));
     for text in [
@@ -88,7 +102,7 @@ fn context_cells(row: &mut String, entry: &Entry) {
 }
 
 fn number(number: Option<u64>) -> String {
-    number.map(|it| it.to_string()).unwrap_or_default()
+    number.map(|number| number.to_string()).unwrap_or_default()
 }
 
 /// As JSON; empty for an empty list.
@@ -175,9 +189,9 @@ mod tests {
                 client: some(),
                 assurance: None,
             },
-            cluster: some().map(|it| it.as_str().into()),
+            cluster: some().map(|name| name.as_str().into()),
             group: some(),
-            member: some().map(|it| it.as_str().into()),
+            member: some().map(|member| member.as_str().into()),
             change: None,
             intent_seq: None,
             outcome: None,
@@ -252,10 +266,10 @@ mod tests {
             ("schema", "3"),
             ("severity", "a"),
         ] {
-            let at = names.iter().position(|it| it == name).unwrap();
+            let at = names.iter().position(|column| column == name).unwrap();
             assert_eq!(cells[at], expected, "{name}");
         }
-        let at = names.iter().position(|it| it == "grants").unwrap();
+        let at = names.iter().position(|column| column == "grants").unwrap();
         let grants: Vec<Grant> = serde_json::from_str(&cells[at]).unwrap();
         assert_eq!(grants, entry.grants);
     }

@@ -175,7 +175,7 @@ mod tests {
             let read = String::from_utf8(changed).ok();
             let read = read.and_then(|text| TlogProof::parse(&text).ok());
             assert!(
-                read.is_none_or(|it| it.check(&entry(3), &keys).is_err()),
+                read.is_none_or(|proof| proof.check(&entry(3), &keys).is_err()),
                 "bit {at}"
             );
         }

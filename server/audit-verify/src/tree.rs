@@ -181,14 +181,17 @@ mod tests {
     fn complete_block_replaces_its_entries() {
         let leaves: Vec<Hash> = (0..1_000_u32).map(|n| leaf(&n.to_be_bytes())).collect();
         let mut whole = Frontier::default();
-        let blocks: Vec<Hash> = leaves.iter().filter_map(|it| whole.append(*it)).collect();
+        let blocks: Vec<Hash> = leaves
+            .iter()
+            .filter_map(|leaf| whole.append(*leaf))
+            .collect();
         assert_eq!(blocks.len(), 3);
         let mut shorter = Frontier::default();
         for block in &blocks {
             shorter.append_subtree(BLOCK_LEVEL, *block).unwrap();
         }
-        for it in &leaves[768..] {
-            shorter.append(*it);
+        for leaf in &leaves[768..] {
+            shorter.append(*leaf);
         }
         assert_eq!(shorter, whole);
     }

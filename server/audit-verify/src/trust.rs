@@ -2,15 +2,14 @@
 
 use crate::{
     checkpoint::Signed,
-    note::{Note, NoteError, VerifierKey},
-    report::{EXTERNAL_COPY, Report},
-    verify::LogVerifier,
+    note::{NoteError, SignedNote, VerifierKey},
+    report::Report,
 };
 
 /// The trusted keys.
 pub struct Trust {
     keys: Vec<VerifierKey>,
-    origin: String,
+    pub(crate) origin: String,
 }
 
 impl Trust {
@@ -57,13 +56,13 @@ impl Trust {
     }
 
     /// Adds a fault unless a trusted key with the log's name signed `note`.
-    pub fn require_signature(&self, note: &Note, what: &str, report: &mut Report) {
+    pub fn require_signature(&self, note: &SignedNote, what: &str, report: &mut Report) {
         if let Some(why) = self.untrusted_reason(note) {
             report.fault(format!("{what} is not trusted: {why}"));
         }
     }
 
-    fn untrusted_reason(&self, note: &Note) -> Option<String> {
+    pub(crate) fn untrusted_reason(&self, note: &SignedNote) -> Option<String> {
         let named = || {
             note.named()
                 .map(ToString::to_string)
@@ -81,25 +80,6 @@ impl Trust {
                 named()
             )),
             Err(error) => Some(error.to_string()),
-        }
-    }
-
-    /// External copies must be signed by a trusted key, and be a prefix of this log.
-    pub fn expect_outside(&self, outside: &[Signed], walk: &mut LogVerifier) {
-        for signed in outside {
-            let size = signed.checkpoint.size;
-            if signed.checkpoint.origin != self.origin {
-                walk.report.fault(format!(
-                    "the external copy for entry {size} belongs to another log: {}",
-                    signed.checkpoint.origin
-                ));
-            } else if let Some(why) = self.untrusted_reason(&signed.note) {
-                walk.report.fault(format!(
-                    "the external copy for entry {size} is not trusted: {why}"
-                ));
-            } else {
-                walk.expect(&signed.checkpoint, EXTERNAL_COPY);
-            }
         }
     }
 }

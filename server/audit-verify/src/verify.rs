@@ -3,7 +3,10 @@
 //! It needs no database, network or clock. Every problem becomes a fault in the report. A report without
 //! faults proves the log up to the named entry, by the named keys.
 
-use quorate_model::audit::EntryKind;
+use std::borrow::Cow;
+
+use quorate_model::audit::{AuditAction, EntryKind};
+use serde::Deserialize;
 
 use crate::{
     checkpoint::{Checkpoint, Signed},
@@ -11,13 +14,12 @@ use crate::{
     personal::{self, People},
     report::{EXTERNAL_COPY, Gap, Removed, Report},
     tree::{BLOCK, Frontier, Hash},
+    trust::Trust,
 };
 
 mod bundled;
-mod entry;
 
 pub use bundled::{VerifyError, bundle, read};
-use entry::{Acknowledged, Head, Removal};
 
 /// Trusted data supplied by the verifier.
 #[derive(Clone, Copy, Debug, Default)]
@@ -34,12 +36,6 @@ struct Mark {
     root: Hash,
     by: String,
 }
-
-/// The action of an entry that records a removal by retention.
-pub const REMOVED: &str = "audit_entries_removed";
-
-/// The action of an entry that acknowledges missing or replaced entries.
-pub const ACKNOWLEDGED: &str = "audit_acknowledged";
 
 /// Processes entries and gaps in order, and compares the tree with expected roots.
 pub struct LogVerifier {
@@ -101,6 +97,25 @@ impl LogVerifier {
         self.marks_sorted = false;
     }
 
+    /// External copies must be signed by a trusted key, and be a prefix of this log.
+    pub fn expect_outside(&mut self, trust: &Trust, outside: &[Signed]) {
+        for signed in outside {
+            let size = signed.checkpoint.size;
+            if signed.checkpoint.origin != trust.origin {
+                self.report.fault(format!(
+                    "the external copy for entry {size} belongs to another log: {}",
+                    signed.checkpoint.origin
+                ));
+            } else if let Some(why) = trust.untrusted_reason(&signed.note) {
+                self.report.fault(format!(
+                    "the external copy for entry {size} is not trusted: {why}"
+                ));
+            } else {
+                self.expect(&signed.checkpoint, EXTERNAL_COPY);
+            }
+        }
+    }
+
     /// Expects hashes of each 256 entries, to locate a changed entry more precisely.
     pub fn expect_blocks(&mut self, blocks: Vec<Hash>) {
         self.blocks = blocks;
@@ -123,11 +138,13 @@ impl LogVerifier {
             Ok(head) => {
                 self.check_head(seq, &head);
                 self.opened(seq, &head);
-                if head.action == REMOVED {
+                if head.action == AuditAction::AuditEntriesRemoved.as_str() {
                     self.removed(seq, head.time, bytes);
                 }
                 // A rejected attempt has the same action.
-                if head.action == ACKNOWLEDGED && head.kind == EntryKind::Access {
+                if head.action == AuditAction::AuditAcknowledged.as_str()
+                    && head.kind == EntryKind::Access
+                {
                     self.acknowledged(seq, bytes);
                 }
             }
@@ -221,7 +238,11 @@ impl LogVerifier {
         if size == 0 || self.report.hidden != size {
             return;
         }
-        let Some((removed, expected)) = self.removals.iter().find(|(it, _)| it.upto >= size) else {
+        let Some((removed, expected)) = self
+            .removals
+            .iter()
+            .find(|(removal, _)| removal.upto >= size)
+        else {
             return;
         };
         if removed.upto == size && *expected != Some(root) {
@@ -241,7 +262,11 @@ impl LogVerifier {
     /// Roots for sizes within missing entries do not matter if those were removed and a later copy, which
     /// covers them too, matches.
     fn check_unverified_roots(&mut self) {
-        let upto = self.report.removed.as_ref().map_or(0, |it| it.upto);
+        let upto = self
+            .report
+            .removed
+            .as_ref()
+            .map_or(0, |removal| removal.upto);
         let later = self.report.has_external_match_from(upto);
         for (size, by) in std::mem::take(&mut self.unchecked) {
             let text = format!(
@@ -356,4 +381,50 @@ impl LogVerifier {
         self.report.last_time = Some(self.last_time).filter(|time| !time.is_empty());
         self.report
     }
+}
+
+/// The fields that identify an entry's position.
+#[derive(Deserialize)]
+struct Head<'a> {
+    seq: u64,
+    time: &'a str,
+    kind: EntryKind,
+    #[serde(default)]
+    intent_seq: Option<u64>,
+    #[serde(borrow, default)]
+    action: Cow<'a, str>,
+    #[serde(borrow, default)]
+    id: Cow<'a, str>,
+    #[serde(borrow, default)]
+    sealed: Vec<Cow<'a, str>>,
+}
+
+/// Data of `audit_entries_removed`: the last removed entry, and the tree's root up to it.
+#[derive(Deserialize)]
+struct Removal<'a> {
+    #[serde(borrow)]
+    sent: Range<'a>,
+}
+
+#[derive(Deserialize)]
+struct Range<'a> {
+    upto: u64,
+    root: &'a str,
+}
+
+/// Data of `audit_acknowledged`; without a gap if the log itself matched its signatures.
+#[derive(Deserialize)]
+struct Acknowledged {
+    sent: Acknowledging,
+}
+
+#[derive(Deserialize)]
+struct Acknowledging {
+    gap: Option<Missing>,
+}
+
+#[derive(Deserialize)]
+struct Missing {
+    signed: u64,
+    found: u64,
 }

@@ -31,7 +31,9 @@ impl BackupName {
             installation: installation.to_owned(),
             is_encrypted: text.ends_with(ENCRYPTED),
         };
-        let is_plain = installation.chars().all(|it| it.is_ascii_alphanumeric());
+        let is_plain = installation
+            .chars()
+            .all(|character| character.is_ascii_alphanumeric());
         (is_plain && name.to_string() == text).then_some(name)
     }
 
@@ -97,7 +99,7 @@ mod tests {
         let plain = "0a1b-2026-11-21T14-02-52.012Z.tar.gz";
         for text in [plain.to_owned(), format!("{plain}.age")] {
             let name = BackupName::parse(&text);
-            assert_eq!(name.map(|it| it.to_string()), Some(text));
+            assert_eq!(name.map(|name| name.to_string()), Some(text));
         }
         for text in [
             format!("../{plain}"),

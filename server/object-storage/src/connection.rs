@@ -85,8 +85,8 @@ impl StorageSettings {
         if folder.is_dir() {
             return Ok(folder);
         }
-        let problem = format!("the folder {} does not exist", folder.display());
-        Err(StorageError::Settings(problem))
+        let why = format!("the folder {} does not exist", folder.display());
+        Err(StorageError::Settings(why))
     }
 
     fn cloud(&self) -> Result<Arc<dyn ObjectStore>, StorageError> {

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use crate::{
-    Manifest, SnapshotName, Storage, StorageError,
+    SnapshotManifest, SnapshotName, Storage, StorageError,
     folder::Folder,
     snapshots::{ENCRYPTED, MANIFEST, PLAIN},
 };
@@ -51,7 +51,7 @@ impl Storage {
     /// `Settings` if `sign` fails, or errors of the folder.
     pub async fn save_manifest(
         &self,
-        manifest: &Manifest,
+        manifest: &SnapshotManifest,
         sign: impl FnOnce(&str) -> Result<String, String>,
     ) -> Result<(), StorageError> {
         let path = self.path(&SnapshotName::of(manifest), MANIFEST);
@@ -74,7 +74,9 @@ impl Storage {
             };
             // The name of the file may lack characters of the cluster's name.
             let manifest = self.manifest(&name, &[]).await;
-            let exact = manifest.ok().map(|it| SnapshotName::of(&it.manifest));
+            let exact = manifest
+                .ok()
+                .map(|signed| SnapshotName::of(&signed.manifest));
             if let Some(exact) = exact.filter(|exact| exact.file_stem() == name.file_stem()) {
                 name = exact;
             }

@@ -9,6 +9,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
+use crate::StorageError;
+
 /// Identifies content.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Digest {
@@ -72,4 +74,14 @@ impl<R: Read> Read for DigestReader<R> {
             .update(buffer.get(..length).unwrap_or_default());
         Ok(length)
     }
+}
+
+pub(crate) fn check(expected: &Digest, found: &Digest, what: &str) -> Result<(), StorageError> {
+    if expected == found {
+        return Ok(());
+    }
+    Err(StorageError::Changed(format!(
+        "{what} has changed: expected {} bytes with SHA-256 {}, found {} bytes with SHA-256 {}",
+        expected.bytes, expected.sha256, found.bytes, found.sha256
+    )))
 }

@@ -11,8 +11,7 @@ use age::{Decryptor, Encryptor, Identity, IdentityFile, Recipient, pq, x25519};
 
 use crate::{
     StorageError,
-    digest::{Digest, DigestReader, Digester},
-    snapshots::{blocking, check},
+    digest::{Digest, DigestReader, Digester, check},
 };
 
 /// Public keys that files are encrypted to. Any of their identities can decrypt them.
@@ -131,4 +130,11 @@ pub fn decrypt(source: File, identities: &Path, mut target: File) -> Result<Dige
 
 fn encryption_error(error: impl std::fmt::Display) -> StorageError {
     StorageError::Encryption(error.to_string())
+}
+
+pub(crate) async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
+) -> Result<T, StorageError> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.unwrap_or_else(|error| Err(StorageError::Encryption(error.to_string())))
 }

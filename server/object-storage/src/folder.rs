@@ -36,6 +36,13 @@ const MAX_DEPTH: usize = 8;
 #[derive(Clone, Debug)]
 pub(crate) struct Folder(Arc<File>);
 
+/// What to do if a folder of a path does not exist.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IfMissing {
+    Create,
+    Fail,
+}
+
 impl Folder {
     /// The configured path itself may contain links of root and of the current user.
     pub(crate) fn open(path: &std::path::Path) -> io::Result<Self> {
@@ -45,8 +52,8 @@ impl Folder {
         for part in path.ancestors() {
             let found = part.symlink_metadata()?;
             if found.is_symlink() && !trusted.contains(&found.uid()) {
-                let problem = format!("{} is a symbolic link of another user", part.display());
-                return Err(io::Error::other(problem));
+                let why = format!("{} is a symbolic link of another user", part.display());
+                return Err(io::Error::other(why));
             }
         }
         let flags = OFlags::DIRECTORY | OFlags::CLOEXEC;
@@ -54,11 +61,11 @@ impl Folder {
         Ok(Self(Arc::new(folder.into())))
     }
 
-    fn descend(&self, path: &Path, creates: bool) -> io::Result<File> {
+    fn descend(&self, path: &Path, if_missing: IfMissing) -> io::Result<File> {
         let mut folder = open_in(&self.0, ".", OFlags::DIRECTORY)?;
         for part in path.parts() {
             let name: &str = part.as_ref();
-            if creates {
+            if if_missing == IfMissing::Create {
                 match mkdirat(&folder, name, Mode::from_raw_mode(0o777)) {
                     Ok(()) => folder.sync_all()?,
                     Err(Errno::EXIST) => {}
@@ -71,9 +78,9 @@ impl Folder {
     }
 
     /// The folder of an object, and its name there.
-    fn parent(&self, object: &Path, creates: bool) -> io::Result<(File, String)> {
+    fn parent(&self, object: &Path, if_missing: IfMissing) -> io::Result<(File, String)> {
         let name = object.filename().ok_or(io::ErrorKind::InvalidInput)?;
-        let folder = self.descend(&object.parent().unwrap_or_default(), creates)?;
+        let folder = self.descend(&object.parent().unwrap_or_default(), if_missing)?;
         Ok((folder, name.to_owned()))
     }
 
@@ -84,7 +91,7 @@ impl Folder {
             objects: Vec::new(),
             extensions: Extensions::default(),
         };
-        let folder = match self.descend(path, false) {
+        let folder = match self.descend(path, IfMissing::Fail) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(listing),
             folder => folder?,
         };
@@ -126,7 +133,7 @@ impl Folder {
     }
 
     fn read(&self, object: &Path, options: &GetOptions) -> io::Result<GetResult> {
-        let (folder, name) = self.parent(object, false)?;
+        let (folder, name) = self.parent(object, IfMissing::Fail)?;
         let file = open_in(&folder, &name, OFlags::RDONLY)?;
         let found = file.metadata()?;
         if !found.is_file() {
@@ -147,9 +154,12 @@ impl Folder {
 
     /// Also deletes what an interrupted upload of this object has left.
     fn create(&self, object: &Path) -> io::Result<UnfinishedFile> {
-        let (folder, name) = self.parent(object, true)?;
+        let (folder, name) = self.parent(object, IfMissing::Create)?;
         let prefix = format!("{name}{UNFINISHED}");
-        for left in names(&folder)?.iter().filter(|it| it.starts_with(&prefix)) {
+        for left in names(&folder)?
+            .iter()
+            .filter(|name| name.starts_with(&prefix))
+        {
             // A file that stays only takes space.
             let _ = unlinkat(&folder, left.as_str(), AtFlags::empty());
         }
@@ -165,7 +175,7 @@ impl Folder {
     }
 
     fn remove(&self, object: &Path) -> io::Result<()> {
-        let (folder, name) = self.parent(object, false)?;
+        let (folder, name) = self.parent(object, IfMissing::Fail)?;
         Ok(unlinkat(&folder, name.as_str(), AtFlags::empty())?)
     }
 }

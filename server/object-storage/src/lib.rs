@@ -20,6 +20,6 @@ pub use connection::StorageSettings;
 pub use digest::Digest;
 pub use encryption::{Recipients, decrypt};
 pub use error::StorageError;
-pub use manifest::{Manifest, Signature};
+pub use manifest::{Signature, SnapshotManifest};
 pub use objects::Storage;
 pub use snapshots::{SnapshotName, StoredSnapshot};

@@ -3,7 +3,7 @@
 //! The signatures are the lines of a signed note (c2sp.org/signed-note). Its text is [`CONTEXT`] and the exact
 //! bytes of the value of `manifest`, each followed by a newline.
 
-use quorate_audit_verify::note::{Note, NoteError, VerifierKey};
+use quorate_audit_verify::note::{NoteError, SignedNote, VerifierKey};
 use quorate_model::{SnapshotOrigin, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -15,7 +15,7 @@ const CONTEXT: &str = "quorate snapshot manifest v1";
 
 /// What is known about a snapshot that is stored, or will be.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Manifest {
+pub struct SnapshotManifest {
     pub id: String,
     /// Its name in Quorate.
     pub cluster: String,
@@ -48,7 +48,7 @@ struct Document {
     signatures: Vec<String>,
 }
 
-impl Manifest {
+impl SnapshotManifest {
     /// Of the stored object.
     #[must_use]
     pub fn object(&self) -> &Digest {
@@ -78,11 +78,11 @@ impl Manifest {
         document: &[u8],
         keys: &[VerifierKey],
     ) -> Result<(Self, Signature), StorageError> {
-        let changed = |problem: &str| StorageError::Changed(format!("its manifest {problem}"));
+        let changed = |why: &str| StorageError::Changed(format!("its manifest {why}"));
         let damaged = || changed("is damaged or not signed");
         let document: Document = serde_json::from_slice(document).map_err(|_| damaged())?;
         let text = signed_text(&document.manifest);
-        let note = Note::parse(&format!("{text}\n{}\n", document.signatures.join("\n")));
+        let note = SignedNote::parse(&format!("{text}\n{}\n", document.signatures.join("\n")));
         // Otherwise, the lines of signatures could add to the text.
         let note = note.ok().filter(|note| note.text() == text);
         let signature = match note.ok_or_else(damaged)?.signers(keys) {

@@ -71,8 +71,8 @@ impl Storage {
             return Ok(sent);
         }
         self.delete(name).await?;
-        let problem = "the storage returned other content than was uploaded";
-        Err(StorageError::Changed(problem.to_owned()))
+        let why = "the storage returned other content than was uploaded";
+        Err(StorageError::Changed(why.to_owned()))
     }
 
     /// Size and SHA-256 of an object, read completely.

@@ -9,7 +9,10 @@ use std::{collections::BTreeMap, os::unix::fs::MetadataExt as _, path::Path};
 use quorate_audit_verify::note::VerifierKey;
 use tokio::fs::File;
 
-use crate::{Digest, Manifest, Signature, Storage, StorageError, encryption};
+use crate::{
+    Digest, Signature, SnapshotManifest, Storage, StorageError, digest::check, encryption,
+    encryption::blocking,
+};
 
 const FOLDER: &str = "snapshots";
 pub(crate) const MANIFEST: &str = "json";
@@ -28,13 +31,13 @@ pub struct SnapshotName {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct StoredSnapshot {
-    pub manifest: Manifest,
+    pub manifest: SnapshotManifest,
     pub signature: Signature,
 }
 
 impl SnapshotName {
     #[must_use]
-    pub fn of(manifest: &Manifest) -> Self {
+    pub fn of(manifest: &SnapshotManifest) -> Self {
         Self {
             id: manifest.id.clone(),
             cluster: manifest.cluster.clone(),
@@ -51,7 +54,7 @@ impl Storage {
         }
     }
 
-    fn object_of(&self, manifest: &Manifest) -> String {
+    fn object_of(&self, manifest: &SnapshotManifest) -> String {
         let ending = manifest.encrypted.as_ref().map_or(PLAIN, |_| ENCRYPTED);
         self.path(&SnapshotName::of(manifest), ending)
     }
@@ -64,7 +67,7 @@ impl Storage {
     pub async fn save_snapshot(
         &self,
         file: &Path,
-        manifest: &Manifest,
+        manifest: &SnapshotManifest,
         sign: impl FnOnce(&str) -> Result<String, String>,
     ) -> Result<(), StorageError> {
         let (name, document) = (SnapshotName::of(manifest), manifest.signed(sign)?);
@@ -104,7 +107,8 @@ impl Storage {
                 id: id.to_owned(),
                 cluster: cluster.to_owned(),
             };
-            let parts = [MANIFEST, PLAIN, ENCRYPTED].map(|it| versions.get(&self.path(&name, it)));
+            let parts =
+                [MANIFEST, PLAIN, ENCRYPTED].map(|part| versions.get(&self.path(&name, part)));
             let mut fingerprint = Digest::of(format!("{parts:?}").as_bytes()).sha256;
             fingerprint.truncate(16);
             Some((name, fingerprint))
@@ -124,14 +128,14 @@ impl Storage {
     ) -> Result<StoredSnapshot, StorageError> {
         let stored = self.manifest(name, keys).await?;
         let manifest = &stored.manifest;
-        let problem = if SnapshotName::of(manifest) != *name {
+        let why = if SnapshotName::of(manifest) != *name {
             "its manifest is that of another snapshot"
         } else if self.size(&self.object_of(manifest)).await? != manifest.object().bytes {
             "its size differs from that in its manifest"
         } else {
             return Ok(stored);
         };
-        Err(StorageError::Changed(problem.to_owned()))
+        Err(StorageError::Changed(why.to_owned()))
     }
 
     /// The first half of [`Self::snapshot`]: the manifest may be that of another snapshot.
@@ -144,7 +148,7 @@ impl Storage {
         keys: &[VerifierKey],
     ) -> Result<StoredSnapshot, StorageError> {
         let document = self.get(&self.path(name, MANIFEST)).await?;
-        let (manifest, signature) = Manifest::open(&document, keys)?;
+        let (manifest, signature) = SnapshotManifest::open(&document, keys)?;
         Ok(StoredSnapshot {
             manifest,
             signature,
@@ -155,7 +159,7 @@ impl Storage {
     ///
     /// # Errors
     /// `Changed`, `NotFound`, or errors of the storage.
-    pub async fn verify_object(&self, manifest: &Manifest) -> Result<(), StorageError> {
+    pub async fn verify_object(&self, manifest: &SnapshotManifest) -> Result<(), StorageError> {
         let found = self.digest(&self.object_of(manifest)).await?;
         check(manifest.object(), &found, "the stored snapshot")
     }
@@ -189,14 +193,14 @@ impl Storage {
     ) -> Result<(), StorageError> {
         let manifest = &snapshot.manifest;
         if snapshot.signature == Signature::UnknownKey {
-            let problem = "its manifest is not signed by a trusted key. If another installation took \
+            let why = "its manifest is not signed by a trusted key. If another installation took \
                            this snapshot, give its public key with --key";
-            return Err(StorageError::Changed(problem.to_owned()));
+            return Err(StorageError::Changed(why.to_owned()));
         }
         if identities.is_some() && manifest.encrypted.is_none() {
-            let problem = "the snapshot is not encrypted, so it may have been replaced. If its schedule \
+            let why = "the snapshot is not encrypted, so it may have been replaced. If its schedule \
                            had no encrypt_to, leave out --identity";
-            return Err(StorageError::Encryption(problem.to_owned()));
+            return Err(StorageError::Encryption(why.to_owned()));
         }
         let expected = identities.map_or(manifest.object(), |_| &manifest.content);
         if has_content(out, expected).await {
@@ -236,16 +240,6 @@ impl Storage {
     }
 }
 
-pub(crate) fn check(expected: &Digest, found: &Digest, what: &str) -> Result<(), StorageError> {
-    if expected == found {
-        return Ok(());
-    }
-    Err(StorageError::Changed(format!(
-        "{what} has changed: expected {} bytes with SHA-256 {}, found {} bytes with SHA-256 {}",
-        expected.bytes, expected.sha256, found.bytes, found.sha256
-    )))
-}
-
 /// Whether an earlier download has left this file. Another user could still change a file of their own.
 async fn has_content(file: &Path, expected: &Digest) -> bool {
     let user = rustix::process::geteuid().as_raw();
@@ -264,13 +258,6 @@ fn temporary_file(file: &Path) -> Result<tempfile::NamedTempFile, StorageError> 
     let folder = folder.unwrap_or(Path::new("."));
     let created = tempfile::NamedTempFile::new_in(folder);
     created.map_err(StorageError::file(folder))
-}
-
-pub(crate) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, StorageError> + Send + 'static,
-) -> Result<T, StorageError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|error| Err(StorageError::Encryption(error.to_string())))
 }
 
 #[cfg(test)]

@@ -30,7 +30,13 @@ pub struct Schedule {
 
 impl PartialEq for Schedule {
     fn eq(&self, other: &Self) -> bool {
-        let parts = |it: &Self| (it.pattern.clone(), it.time_zone.clone(), it.jitter_ms);
+        let parts = |schedule: &Self| {
+            (
+                schedule.pattern.clone(),
+                schedule.time_zone.clone(),
+                schedule.jitter_ms,
+            )
+        };
         parts(self) == parts(other)
     }
 }
@@ -39,24 +45,24 @@ impl Eq for Schedule {}
 
 /// What was done so far for one subject of a schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Progress {
+pub struct ScheduleProgress {
     /// When the schedule began to apply to the subject.
     pub since: Timestamp,
     /// All planned times up to this one are done.
     pub done_up_to: Timestamp,
     /// The newest attempts, if they failed.
-    pub failed: Option<Failure>,
+    pub failed: Option<ScheduleFailure>,
 }
 
 /// Failed attempts since the last success.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Failure {
+pub struct ScheduleFailure {
     pub at: Timestamp,
     pub attempts: u32,
     pub error: String,
 }
 
-impl Progress {
+impl ScheduleProgress {
     /// The first run is at the next planned time.
     #[must_use]
     pub const fn new(now: Timestamp) -> Self {
@@ -140,7 +146,12 @@ impl Schedule {
     /// The planned time that `subject` should run for now; `None` if there is nothing to do. A failed run is
     /// repeated after a pause.
     #[must_use]
-    pub fn due(&self, subject: &str, progress: &Progress, now: Timestamp) -> Option<Timestamp> {
+    pub fn due(
+        &self,
+        subject: &str,
+        progress: &ScheduleProgress,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
         let planned = self.previous(now.minus_ms(self.delay(subject)))?;
         let is_waiting = progress.failed.as_ref().is_some_and(|failed| {
             let pause = RETRY_FIRST_MS << failed.attempts.saturating_sub(1).min(10);
@@ -179,8 +190,8 @@ mod tests {
         Timestamp::parse(text).unwrap()
     }
 
-    fn done(text: &str) -> Progress {
-        Progress::new(at(text))
+    fn done(text: &str) -> ScheduleProgress {
+        ScheduleProgress::new(at(text))
     }
 
     #[test]
@@ -210,7 +221,7 @@ mod tests {
         let mut runs = 0;
         while let Some(next) = schedule
             .next(now)
-            .filter(|it| *it < at("2026-10-27T12:00:00Z"))
+            .filter(|time| *time < at("2026-10-27T12:00:00Z"))
         {
             assert!(next > now);
             (now, runs) = (next, runs + 1);
@@ -244,7 +255,7 @@ mod tests {
         while now < at("2026-11-21T23:00:00Z") {
             if schedule.due("blue", &progress, now).is_some() {
                 attempts += 1;
-                progress.failed = Some(Failure {
+                progress.failed = Some(ScheduleFailure {
                     at: now,
                     attempts,
                     error: "no leader".to_owned(),
@@ -261,7 +272,7 @@ mod tests {
     fn schedule_continues_after_clock_was_years_ahead() {
         let schedule = Schedule::new("0 0 * * *", "UTC", 0).unwrap();
         let mut progress = done("2035-01-01T00:00:00Z");
-        progress.failed = Some(Failure {
+        progress.failed = Some(ScheduleFailure {
             at: at("2035-01-02T00:00:00Z"),
             attempts: 9,
             error: "no leader".to_owned(),

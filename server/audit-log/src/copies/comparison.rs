@@ -6,14 +6,14 @@ use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
     tree::{BLOCK, BLOCK_LEVEL, Frontier, Hash, leaf},
 };
-use quorate_model::Timestamp;
+use quorate_model::{Timestamp, audit::AuditAction};
 use serde::Deserialize;
 
 use super::{AuditSink, COPY_TIMEOUT, CopyKind, MAX_ENTRIES};
 use crate::{
     Draft, Log, LogError,
+    error::Trouble,
     tables::{acknowledgements, checkpoints, entries, removals},
-    trouble::Trouble,
 };
 
 /// Why nothing is copied while tampering is suspected.
@@ -226,7 +226,7 @@ impl Log {
     async fn stop_copying(&self, name: &str, why: String) -> Comparison {
         let text = format!("Copying to {name} has stopped: {why}.");
         self.shared.copied(name, Err(why), self.now());
-        self.append_or_warn(Draft::console("audit_copy_failed", text))
+        self.append_or_warn(Draft::console(AuditAction::AuditCopyFailed, text))
             .await;
         Comparison::Never
     }
@@ -262,7 +262,9 @@ impl Log {
     /// Whether an administrator has acknowledged that this evidence contradicts the log.
     async fn is_acknowledged(&self, evidence: &str) -> sqlx::Result<bool> {
         let all = acknowledgements::all(&self.read).await?;
-        Ok(all.iter().any(|it| it.covers(evidence)))
+        Ok(all
+            .iter()
+            .any(|acknowledgement| acknowledgement.covers(evidence)))
     }
 
     /// The root hash of the tree over the first `size` entries.

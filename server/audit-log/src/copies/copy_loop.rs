@@ -3,6 +3,8 @@
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_model::audit::AuditAction;
+
 use super::{
     AuditSink, COPY_TIMEOUT, Comparison, CopyDelivery, CopyKind, DeliveryContent, Log, MAX_ENTRIES,
 };
@@ -163,11 +165,11 @@ impl CopyProgress {
         let draft = match (error, self.failing) {
             (Some(error), false) => {
                 let text = format!("Copying {of} to {name} fails: {error}.");
-                Draft::console("audit_copy_failed", text)
+                Draft::console(AuditAction::AuditCopyFailed, text)
             }
             (None, true) => {
                 let text = format!("Copying {of} to {name} works again.");
-                Draft::console("audit_copy_restored", text)
+                Draft::console(AuditAction::AuditCopyRestored, text)
             }
             _ => return,
         };
@@ -182,7 +184,7 @@ async fn record_loss(audit: &Log, name: &str) {
         "The copy to {name} has lost what it received earlier, so Quorate could not check whether the data directory was restored."
     );
     tracing::warn!("{text}");
-    let draft = Draft::console("audit_copy_failed", text);
+    let draft = Draft::console(AuditAction::AuditCopyFailed, text);
     audit.append_or_warn(draft).await;
 }
 

@@ -3,11 +3,12 @@
 
 use std::{
     fs::{File, OpenOptions},
-    io::{BufWriter, Seek as _, SeekFrom, Write as _},
+    io::{self, BufWriter, Read, Seek as _, SeekFrom, Write},
     os::unix::fs::OpenOptionsExt as _,
     path::Path,
 };
 
+use flate2::{Compression, write::DeflateEncoder};
 use quorate_audit_report::{CheckpointCopy, Language, ReportContext, ReportData, ReportError};
 use quorate_audit_verify::{
     bundle::{Bundle, BundleError, BundleTrailer},
@@ -22,13 +23,11 @@ use quorate_model::{
     Timestamp,
     audit::{Entry, Filter},
 };
+use rawzip::{CompressionMethod, ZipArchiveWriter, time::UtcDateTime};
 use tokio::sync::mpsc;
 
-use super::{
-    Export, ExportOptions, Format,
-    package::{self, Package, README},
-};
-use crate::{LogError, trouble::Trouble};
+use super::{Export, ExportOptions, Format};
+use crate::{LogError, error::Trouble};
 
 /// Number, exact bytes, and whether the entry matches the filter.
 type Run = Vec<(u64, Vec<u8>, bool)>;
@@ -37,7 +36,7 @@ type Run = Vec<(u64, Vec<u8>, bool)>;
 const LINE_END: &[u8] = b"\n";
 
 /// Everything the writing thread needs.
-pub(super) struct Plan {
+pub(super) struct ExportPlan {
     pub(super) options: ExportOptions,
     /// The file name without extension.
     pub(super) stem: String,
@@ -58,7 +57,7 @@ pub(super) struct Plan {
     pub(super) removed: Vec<Hash>,
 }
 
-impl Plan {
+impl ExportPlan {
     pub(super) fn write(
         self,
         directory: &Path,
@@ -87,7 +86,10 @@ impl Plan {
         mut on_entry: impl FnMut(&[u8], bool) -> Result<(), serde_json::Error>,
     ) -> Result<Export, BundleError> {
         let out = BufWriter::with_capacity(256 * 1024, nameless(directory)?);
-        let earlier = self.earlier.iter().filter_map(|it| Signed::parse(it).ok());
+        let earlier = self
+            .earlier
+            .iter()
+            .filter_map(|note| Signed::parse(note).ok());
         let cuts = earlier.map(|signed| signed.checkpoint.size).collect();
         let mut bundle = Bundle::begin(out, nameless(directory)?)?.with_cuts(cuts);
         for leaf in &self.removed {
@@ -154,10 +156,7 @@ impl Plan {
         let out = BufWriter::with_capacity(256 * 1024, nameless(directory)?);
         let mut package = Package::new(out, self.signed_at);
         if let Some(mut bundle) = report.bundle.take() {
-            package.add(
-                README,
-                package::readme(&report.name, &bundle.name).as_bytes(),
-            )?;
+            package.add(README, readme(&report.name, &bundle.name).as_bytes())?;
             package.add(&report.name, &mut report.content)?;
             package.add(&bundle.name, &mut bundle.content)?;
         }
@@ -277,4 +276,47 @@ fn nameless(directory: &Path) -> std::io::Result<File> {
         .open(&path)?;
     std::fs::remove_file(&path)?;
     Ok(file)
+}
+
+pub(super) const README: &str = "README.txt";
+
+/// Instructions for someone who opens the file.
+pub(super) fn readme(report: &str, bundle: &str) -> String {
+    format!(
+        include_str!("package_readme.txt"),
+        report = report,
+        bundle = bundle
+    )
+}
+
+pub(super) struct Package<W> {
+    archive: ZipArchiveWriter<W>,
+    /// The time of all files in it, so that the same content always has the same bytes.
+    time: UtcDateTime,
+}
+
+impl<W: Write> Package<W> {
+    pub(super) fn new(out: W, time: Timestamp) -> Self {
+        Self {
+            archive: ZipArchiveWriter::new(out),
+            time: UtcDateTime::from_unix(time.unix_ms() / 1000),
+        }
+    }
+
+    pub(super) fn add(&mut self, name: &str, mut content: impl Read) -> io::Result<()> {
+        let file = self.archive.new_file(name);
+        let file = file.compression_method(CompressionMethod::DEFLATE);
+        let file = file.last_modified(self.time).unix_permissions(0o644);
+        let (mut entry, config) = file.start().map_err(io::Error::other)?;
+        let mut writer = config.wrap(DeflateEncoder::new(&mut entry, Compression::new(6)));
+        io::copy(&mut content, &mut writer)?;
+        let (encoder, descriptor) = writer.finish().map_err(io::Error::other)?;
+        encoder.finish()?;
+        entry.finish(descriptor).map_err(io::Error::other)?;
+        Ok(())
+    }
+
+    pub(super) fn finish(self) -> io::Result<W> {
+        self.archive.finish().map_err(io::Error::other)
+    }
 }

@@ -11,7 +11,7 @@ use std::{
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_model::audit::{DeliveryStatus, Outcome};
+use quorate_model::audit::{AuditAction, DeliveryStatus, Outcome};
 use serde_json::json;
 
 use super::{
@@ -51,12 +51,11 @@ pub(super) async fn run(log: Log, recipient: Arc<dyn ReportRecipient>) {
     let mut attempts = FailedAttempts::default();
     let mut pause = None;
     loop {
-        let state = (&mut status, &mut attempts);
-        let ended = deliver_queued(&log, &*recipient, state).await;
+        let ended = deliver_queued(&log, &*recipient, &mut status, &mut attempts).await;
         record_transition(&log, &status, ended.as_ref().err()).await;
         pause = match &ended {
             Ok(()) => None,
-            Err(_) => Some(pause.map_or(RETRY_FIRST, |it: Duration| (it * 2).min(RETRY_MAX))),
+            Err(_) => Some(pause.map_or(RETRY_FIRST, |pause: Duration| (pause * 2).min(RETRY_MAX))),
         };
         status.error = ended.err();
         show(&log, &status);
@@ -74,14 +73,15 @@ pub(super) async fn run(log: Log, recipient: Arc<dyn ReportRecipient>) {
 async fn deliver_queued(
     log: &Log,
     recipient: &dyn ReportRecipient,
-    (status, attempts): (&mut DeliveryStatus, &mut FailedAttempts),
+    status: &mut DeliveryStatus,
+    attempts: &mut FailedAttempts,
 ) -> Result<(), String> {
     let found = outbox::read(&log.data_dir, recipient.name()).await;
     let found = found.map_err(|error| super::error_chain(&error))?;
     status.waiting = u64::try_from(found.waiting.len()).unwrap_or(u64::MAX);
     status.set_aside = found.quarantined;
     for (folder, why) in found.broken {
-        quarantine(log, recipient, (&folder, json!({})), &why, status).await?;
+        quarantine(log, recipient, &folder, json!({}), &why, status).await?;
     }
     let mut failed = None;
     for delivery in attempts.in_order(found.waiting) {
@@ -99,7 +99,7 @@ async fn deliver_queued(
             match delivered {
                 Ok(()) => {}
                 Err(DeliveryError::Broken(why)) => {
-                    quarantine(log, recipient, (&folder, facts), &why, status).await?;
+                    quarantine(log, recipient, &folder, facts, &why, status).await?;
                 }
                 Err(DeliveryError::Unavailable(why)) => return Err(why),
                 Err(DeliveryError::Rejected(why)) => {
@@ -168,7 +168,8 @@ async fn deliver(
         delivered.map_err(DeliveryError::Rejected)?;
     }
     let text = format!("Delivered {} to {}.", delivery.name(), recipient.name());
-    let mut draft = Draft::console("audit_report_delivered", text).with_outcome(Outcome::Succeeded);
+    let mut draft =
+        Draft::console(AuditAction::AuditReportDelivered, text).with_outcome(Outcome::Succeeded);
     draft.sent = sent(recipient, &delivery);
     record(log, draft)
         .await
@@ -184,7 +185,8 @@ async fn deliver(
 async fn quarantine(
     log: &Log,
     recipient: &dyn ReportRecipient,
-    (folder, mut sent): (&Path, serde_json::Value),
+    folder: &Path,
+    mut sent: serde_json::Value,
     why: &str,
     status: &mut DeliveryStatus,
 ) -> Result<(), String> {
@@ -198,7 +200,8 @@ async fn quarantine(
         fields.insert("to".to_owned(), json!(to));
         fields.insert("folder".to_owned(), json!(name));
     }
-    let mut draft = Draft::console("audit_report_set_aside", text).with_outcome(Outcome::Failed);
+    let mut draft =
+        Draft::console(AuditAction::AuditReportSetAside, text).with_outcome(Outcome::Failed);
     draft.sent = sent;
     record(log, draft).await?;
     outbox::quarantine(folder.to_path_buf()).await?;
@@ -217,7 +220,8 @@ async fn give_up(
         delivery.name(),
         recipient.name()
     );
-    let mut draft = Draft::console("audit_report_given_up", text).with_outcome(Outcome::Failed);
+    let mut draft =
+        Draft::console(AuditAction::AuditReportGivenUp, text).with_outcome(Outcome::Failed);
     draft.sent = sent(recipient, &delivery);
     record(log, draft).await?;
     delivery.remove().await;
@@ -242,11 +246,11 @@ async fn record_transition(log: &Log, before: &DeliveryStatus, error: Option<&St
     let draft = match (error, &before.error) {
         (Some(error), None) => {
             let text = format!("Cannot deliver reports to {to}: {error}.");
-            Draft::console("audit_delivery_failed", text).with_outcome(Outcome::Failed)
+            Draft::console(AuditAction::AuditDeliveryFailed, text).with_outcome(Outcome::Failed)
         }
         (None, Some(_)) => {
             let text = format!("Delivering reports to {to} works again.");
-            Draft::console("audit_delivery_restored", text)
+            Draft::console(AuditAction::AuditDeliveryRestored, text)
         }
         _ => return,
     };

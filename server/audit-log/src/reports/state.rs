@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_database::StateFiles;
+use quorate_database::{Document as _, StateFiles};
 use quorate_model::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -11,14 +11,14 @@ pub(crate) const FILE: &str = "audit-reports.json";
 
 /// State of one report plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct PlanState {
+pub(crate) struct ReportState {
     /// Start of the next report's period.
     pub(super) up_to: Timestamp,
     /// When the newest report was due, and its file name.
     pub(super) newest: Option<(Timestamp, String)>,
 }
 
-impl PlanState {
+impl ReportState {
     pub(super) const fn since(up_to: Timestamp) -> Self {
         Self {
             up_to,
@@ -29,30 +29,32 @@ impl PlanState {
 
 pub(super) struct ReportStates {
     files: StateFiles,
-    all: BTreeMap<String, PlanState>,
+    all: BTreeMap<String, ReportState>,
 }
 
 impl ReportStates {
     pub(super) async fn read(files: StateFiles) -> Self {
         let all = match files.read(FILE).await {
-            Ok(Some(bytes)) => serde_json::from_slice(&bytes).unwrap_or_else(|error| {
-                tracing::warn!(%error, "cannot read {FILE}; restarting the report schedule");
-                BTreeMap::new()
-            }),
+            Ok(Some(bytes)) => {
+                BTreeMap::<String, ReportState>::decode(bytes).unwrap_or_else(|error| {
+                    tracing::warn!(%error, "cannot read {FILE}; restarting the report schedule");
+                    BTreeMap::new()
+                })
+            }
             Ok(None) | Err(_) => BTreeMap::new(),
         };
         Self { files, all }
     }
 
-    pub(super) fn of(&self, name: &str) -> Option<&PlanState> {
+    pub(super) fn of(&self, name: &str) -> Option<&ReportState> {
         self.all.get(name)
     }
 
     /// Saves the state in memory and on disk. The error is a readable reason.
-    pub(super) async fn put(&mut self, name: &str, made: PlanState) -> Result<(), String> {
+    pub(super) async fn put(&mut self, name: &str, made: ReportState) -> Result<(), String> {
         self.all.insert(name.to_owned(), made);
-        let bytes = serde_json::to_vec_pretty(&self.all).map_err(|error| error.to_string())?;
-        let written = self.files.write(FILE, bytes).await;
+        let text = self.all.encode().map_err(|error| error.to_string())?;
+        let written = self.files.write(FILE, text.into_bytes()).await;
         written.map_err(|error| format!("{FILE} cannot be written: {error}"))
     }
 }

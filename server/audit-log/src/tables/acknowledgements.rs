@@ -2,19 +2,24 @@
 
 use std::collections::BTreeSet;
 
-use quorate_audit_verify::verify::ACKNOWLEDGED;
-use quorate_database::{Connection, Executor, query, query_as};
-use quorate_model::Timestamp;
+use quorate_database::{Connection, Document as _, Executor, query, query_as};
+use quorate_model::{Timestamp, audit::AuditAction};
 use sha2::{Digest as _, Sha256};
 
-use super::{entries, from_json, signed, to_json, unsigned};
+use super::{entries, signed, unsigned};
 
 /// The field of an acknowledging entry with the digest of its row's evidence.
 pub(crate) const EVIDENCE: &str = "evidence";
 
 /// See [`EVIDENCE`].
 pub(crate) fn evidence_digest(evidence: &BTreeSet<String>) -> sqlx::Result<String> {
-    to_json(evidence).map(|text| sha256(&text))
+    encode(evidence).map(|text| sha256(&text))
+}
+
+fn encode(evidence: &BTreeSet<String>) -> sqlx::Result<String> {
+    evidence
+        .encode()
+        .map_err(|error| sqlx::Error::Encode(error.into()))
 }
 
 fn sha256(text: &str) -> String {
@@ -54,38 +59,39 @@ pub(crate) async fn insert(connection: &mut Connection, row: &Acknowledgement) -
     .bind(signed(row.entry))
     .bind(row.since.unix_ms())
     .bind(signed(row.found))
-    .bind(to_json(&row.evidence)?)
+    .bind(encode(&row.evidence)?)
     .bind(row.incomplete)
     .execute(connection)
     .await
     .map(|_| ())
 }
 
-type Row = (i64, i64, i64, String, bool, Option<Vec<u8>>, bool);
+type AcknowledgementColumns = (i64, i64, i64, String, bool, Option<Vec<u8>>, bool);
 
 /// All recorded acknowledgements, newest first. A row without its entry is ignored, because an attacker who
 /// replaces the log could add one. If retention has removed the entry, the row is enough.
 pub(crate) async fn all(read: impl Executor<'_>) -> sqlx::Result<Vec<Acknowledgement>> {
-    let rows: Vec<Row> = query_as(
+    let rows: Vec<AcknowledgementColumns> = query_as(
         "SELECT a.entry, a.since, a.found, a.evidence, a.incomplete, e.bytes,
                 a.entry <= (SELECT COALESCE(MAX(upto), 0) FROM removals)
          FROM acknowledgements a LEFT JOIN entries e ON e.seq = a.entry ORDER BY a.entry DESC",
     )
     .fetch_all(read)
     .await?;
-    let is_on_record = |row: &Row| match &row.5 {
+    let is_on_record = |row: &AcknowledgementColumns| match &row.5 {
         Some(bytes) => entries::read_back(bytes).is_ok_and(|entry| {
-            let digest = entry.sent.get(EVIDENCE).and_then(|it| it.as_str());
-            entry.action == ACKNOWLEDGED && digest == Some(&sha256(&row.3))
+            let digest = entry.sent.get(EVIDENCE).and_then(|value| value.as_str());
+            entry.has_action(AuditAction::AuditAcknowledged) && digest == Some(&sha256(&row.3))
         }),
         None => row.6,
     };
-    let row = |(entry, since, found, evidence, incomplete, ..): Row| {
+    let row = |(entry, since, found, evidence, incomplete, ..): AcknowledgementColumns| {
         Ok(Acknowledgement {
             entry: unsigned(entry),
             since: Timestamp::from_unix_ms(since),
             found: unsigned(found),
-            evidence: from_json(&evidence)?,
+            evidence: BTreeSet::<String>::decode(&evidence)
+                .map_err(|error| sqlx::Error::Decode(error.into()))?,
             incomplete,
         })
     };

@@ -23,9 +23,9 @@ impl StoredCheckpoint {
     }
 }
 
-type Columns = (i64, i64, String);
+type CheckpointColumns = (i64, i64, String);
 
-fn stored((size, time, note): Columns) -> StoredCheckpoint {
+fn stored((size, time, note): CheckpointColumns) -> StoredCheckpoint {
     StoredCheckpoint {
         size: unsigned(size),
         time: Timestamp::from_unix_ms(time),

@@ -5,7 +5,7 @@
 //! able to read and to store sessions.
 
 use quorate_database::{
-    Connection, Executor, FromRow, Pool, QueryBuilder, Row, Value, query_as, query_scalar,
+    Connection, Executor, FromRow, Pool, QueryBuilder, SqlRow, Value, query_as, query_scalar,
 };
 use quorate_model::{
     Timestamp,
@@ -81,7 +81,8 @@ pub(crate) async fn run(
 /// Kind and outcome are those of the whole row in the list: an outcome belongs to its intent.
 pub(crate) async fn run_matched(
     read: &Pool,
-    (filter, only): (&Filter, bool),
+    filter: &Filter,
+    only: bool,
     after: u64,
     upto: u64,
     limit: u32,
@@ -126,7 +127,7 @@ pub(crate) struct Indexed {
 }
 
 impl FromRow for Indexed {
-    fn from_row(row: &Row) -> sqlx::Result<Self> {
+    fn from_row(row: &SqlRow) -> sqlx::Result<Self> {
         Ok(Self {
             seq: row.get("seq")?,
             bytes: row.get("bytes")?,
@@ -185,7 +186,7 @@ pub(crate) async fn list(
 ) -> sqlx::Result<Vec<Vec<u8>>> {
     let mut query = QueryBuilder::new("SELECT bytes FROM entries AS entry");
     let (lower, upper) = period::bounds(read, filter).await?;
-    narrow_list(&mut query, filter, (lower.max(signed(after)), upper));
+    narrow_list(&mut query, filter, lower.max(signed(after)), upper);
     if let Some(outcome) = filter.outcome {
         query
             .push(" AND entry.outcome = ")
@@ -211,7 +212,8 @@ pub(crate) async fn rows(
     narrow_list(
         &mut query,
         filter,
-        (lower, upper.min(before.map_or(i64::MAX, signed))),
+        lower,
+        upper.min(before.map_or(i64::MAX, signed)),
     );
     if !filter.kinds.contains(&EntryKind::Outcome) {
         query.push(" AND entry.intent_seq IS NULL");
@@ -228,7 +230,7 @@ pub(crate) async fn rows(
 }
 
 /// Begins the conditions of a list of the entries `lower < seq < upper`.
-fn narrow_list(query: &mut QueryBuilder, filter: &Filter, (lower, upper): (i64, i64)) {
+fn narrow_list(query: &mut QueryBuilder, filter: &Filter, lower: i64, upper: i64) {
     query.push(" WHERE seq > ").push_bind(lower);
     query.push(" AND seq < ").push_bind(upper);
     narrow(query, filter);
@@ -368,7 +370,7 @@ pub(crate) async fn last_of_runs(read: &Pool, field: &str) -> sqlx::Result<Optio
     let mut before = u64::MAX;
     while let Some((seq, bytes)) = last_run(read, before).await? {
         let entry = serde_json::from_slice::<serde_json::Value>(&bytes).unwrap_or_default();
-        if let Some(number) = entry.pointer(field).and_then(|it| it.as_u64()) {
+        if let Some(number) = entry.pointer(field).and_then(|value| value.as_u64()) {
             return Ok(Some(number));
         }
         before = seq;

@@ -2,7 +2,9 @@
 //! encrypted with its key unreadable for good.
 
 use quorate_audit_verify::personal::{People, PersonKey, PersonalError};
-use quorate_database::{Connection, Executor, Json, QueryBuilder, query, query_as, query_scalar};
+use quorate_database::{
+    Connection, Executor, QueryBuilder, TextList, query, query_as, query_scalar,
+};
 use quorate_model::Actor;
 
 use super::removals;
@@ -129,7 +131,7 @@ pub(crate) async fn named(read: impl Executor<'_>, ids: &[String]) -> sqlx::Resu
         "SELECT issuer, subject, name FROM people
          WHERE id IN (SELECT value FROM json_each(?)) ORDER BY number",
     );
-    let rows: Vec<(String, String, String)> = named.bind(Json(ids)).fetch_all(read).await?;
+    let rows: Vec<(String, String, String)> = named.bind(TextList(ids)).fetch_all(read).await?;
     let person = |(issuer, subject, name)| PersonId {
         issuer,
         subject,

@@ -81,7 +81,7 @@ pub(crate) async fn remove(
 
 /// A hold: protects the entries of a period from removal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Hold {
+pub struct RetentionHold {
     pub id: String,
     /// Start of the period; `None`: from the first entry.
     pub from: Option<Timestamp>,
@@ -91,14 +91,14 @@ pub struct Hold {
     pub since: Timestamp,
 }
 
-type Columns = (String, Option<i64>, Option<i64>, String, i64);
+type HoldColumns = (String, Option<i64>, Option<i64>, String, i64);
 
-pub(crate) async fn holds(read: impl Executor<'_>) -> sqlx::Result<Vec<Hold>> {
-    let rows: Vec<Columns> =
+pub(crate) async fn holds(read: impl Executor<'_>) -> sqlx::Result<Vec<RetentionHold>> {
+    let rows: Vec<HoldColumns> =
         query_as("SELECT id, \"from\", \"to\", reason, since FROM holds ORDER BY number")
             .fetch_all(read)
             .await?;
-    let hold = |(id, from, to, reason, since): Columns| Hold {
+    let hold = |(id, from, to, reason, since): HoldColumns| RetentionHold {
         id,
         from: from.map(Timestamp::from_unix_ms),
         to: to.map(Timestamp::from_unix_ms),
@@ -108,7 +108,7 @@ pub(crate) async fn holds(read: impl Executor<'_>) -> sqlx::Result<Vec<Hold>> {
     Ok(rows.into_iter().map(hold).collect())
 }
 
-pub(crate) async fn hold(connection: &mut Connection, hold: &Hold) -> sqlx::Result<()> {
+pub(crate) async fn hold(connection: &mut Connection, hold: &RetentionHold) -> sqlx::Result<()> {
     query(
         "INSERT INTO holds (number, id, \"from\", \"to\", reason, since)
          VALUES ((SELECT COALESCE(MAX(number), 0) + 1 FROM holds), ?, ?, ?, ?, ?)",

@@ -12,10 +12,10 @@ use tokio::time::Instant;
 use super::{Reply, Signing, Writer, took};
 use crate::{
     Draft,
+    error::{Trouble, is_damage},
     late::answered,
     tables::entries,
     tree::Tree,
-    trouble::{Trouble, is_damage},
 };
 
 /// Maximum number of remembered intents; outcomes of older ones have no duration.
@@ -89,7 +89,8 @@ impl Writer {
         }
         for (draft, reply) in batch {
             let written = self.append(&[&draft]).await;
-            let entry = written.and_then(|mut it| it.pop().ok_or(sqlx::Error::RowNotFound));
+            let entry =
+                written.and_then(|mut entries| entries.pop().ok_or(sqlx::Error::RowNotFound));
             let late: Vec<Draft> = answered(reply, entry).into_iter().collect();
             self.take_back(&late).await;
         }
@@ -227,7 +228,7 @@ impl Writer {
 
 #[cfg(test)]
 mod tests {
-    use quorate_model::Source;
+    use quorate_model::{Source, audit::AuditAction};
 
     use super::*;
     use crate::console;
@@ -237,9 +238,10 @@ mod tests {
         intent_clock: &mut IntentClock,
         at: u64,
         kind: EntryKind,
-        (seq, intent): (u64, Option<u64>),
+        seq: u64,
+        intent: Option<u64>,
     ) -> Entry {
-        let mut draft = Draft::new(kind, "promote", console(), Source::default(), "");
+        let mut draft = Draft::new(kind, AuditAction::Promote, console(), Source::default(), "");
         draft.intent_seq = intent;
         let mut entry = draft.finish(seq, Timestamp::default(), at);
         intent_clock.fill_in(&mut entry, at);
@@ -250,18 +252,18 @@ mod tests {
     fn logs_slow_writes_only_for_committed_intents() {
         let mut intent_clock = IntentClock::default();
         intent_clock.start();
-        numbered(&mut intent_clock, 100, EntryKind::Intent, (7, None));
+        numbered(&mut intent_clock, 100, EntryKind::Intent, 7, None);
         // That transaction failed; its number now belongs to another entry.
         intent_clock.start();
-        numbered(&mut intent_clock, 200, EntryKind::Refusal, (7, None));
+        numbered(&mut intent_clock, 200, EntryKind::Refusal, 7, None);
         intent_clock.committed();
-        let outcome = numbered(&mut intent_clock, 900, EntryKind::Outcome, (8, Some(7)));
+        let outcome = numbered(&mut intent_clock, 900, EntryKind::Outcome, 8, Some(7));
         assert_eq!(outcome.took_ms, None);
 
         intent_clock.start();
-        numbered(&mut intent_clock, 1_000, EntryKind::Intent, (9, None));
+        numbered(&mut intent_clock, 1_000, EntryKind::Intent, 9, None);
         intent_clock.committed();
-        let outcome = numbered(&mut intent_clock, 1_250, EntryKind::Outcome, (10, Some(9)));
+        let outcome = numbered(&mut intent_clock, 1_250, EntryKind::Outcome, 10, Some(9));
         assert_eq!(outcome.took_ms, Some(250));
     }
 }

@@ -1,7 +1,7 @@
 //! The only connection that writes to the log, and checks that its file has not been replaced.
 
 use std::{
-    os::unix::fs::{DirBuilderExt as _, MetadataExt as _},
+    os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
 };
 
@@ -11,9 +11,10 @@ use sqlx::sqlite::SqliteConnectOptions;
 use super::{Signing, Writer};
 use crate::{
     LogError,
+    error::{Trouble, is_damage},
     shared::Shared,
     tables,
-    trouble::{Trouble, is_damage},
+    wal_checkpoint::file_identity,
 };
 
 /// Prefix of folders with the files of logs that were tampered with.
@@ -47,7 +48,12 @@ impl Writer {
     pub(super) async fn follow(&mut self) -> sqlx::Result<()> {
         let size = self.size_on_disk().await;
         let size = size.inspect_err(|error| self.shared.set_last_result(Some(error)))?;
-        let signed = self.shared.newest.borrow().as_ref().map_or(0, |it| it.size);
+        let signed = self
+            .shared
+            .newest
+            .borrow()
+            .as_ref()
+            .map_or(0, |checkpoint| checkpoint.size);
         if size != signed && self.sign_at.is_none() && self.shared.latch().is_none() {
             self.sign_at = Some(tokio::time::Instant::now());
             self.grown.send_replace(size);
@@ -102,9 +108,9 @@ impl Writer {
     /// Detects a deleted or replaced log file or WAL. SQLite would continue to write to the old file, and
     /// the entries would be lost. The log's own file never shrinks.
     fn is_same_file(&mut self) -> bool {
-        let found = identity(&self.file);
-        let length = std::fs::metadata(&self.file).map_or(0, |it| it.len());
-        let wal = identity(&sibling(&self.file, "-wal"));
+        let found = file_identity(&self.file);
+        let length = std::fs::metadata(&self.file).map_or(0, |metadata| metadata.len());
+        let wal = file_identity(&sibling(&self.file, "-wal"));
         let same = found.is_some()
             && found == self.shared.file()
             && length >= self.log_files.length
@@ -117,14 +123,14 @@ impl Writer {
 
     /// Remembers the current WAL after a commit to it.
     pub(super) fn remember_wal(&mut self) {
-        self.log_files.file = identity(&sibling(&self.file, "-wal"));
+        self.log_files.file = file_identity(&sibling(&self.file, "-wal"));
     }
 
     /// Continues in the current file, or in a new one if that is not a log. Keeps the files of the
     /// previous log as evidence.
     pub(super) async fn reopen(&mut self) -> sqlx::Result<()> {
         self.close().await;
-        let replaced = identity(&self.file) != self.shared.file();
+        let replaced = file_identity(&self.file) != self.shared.file();
         if replaced && self.open_without(&["-wal", "-shm"]).await.is_ok() {
             return Ok(());
         }
@@ -154,7 +160,7 @@ impl Writer {
     async fn open_without(&mut self, endings: &[&str]) -> sqlx::Result<()> {
         keep_as_evidence(&self.file, endings)?;
         self.connection = Some(open_log(&self.file, self.signing).await?);
-        self.shared.set_file(identity(&self.file));
+        self.shared.set_file(file_identity(&self.file));
         Ok(())
     }
 
@@ -190,7 +196,7 @@ pub(crate) async fn open_first(
     shared: &Shared,
 ) -> sqlx::Result<Connection> {
     // A WAL left by a crash. If the log was replaced since, SQLite would mix both files.
-    let has_wal = std::fs::metadata(sibling(file, "-wal")).is_ok_and(|it| it.len() > 0);
+    let has_wal = std::fs::metadata(sibling(file, "-wal")).is_ok_and(|metadata| metadata.len() > 0);
     let opened = match open_log(file, signing).await {
         Ok(log) if has_wal && signing == Signing::EverySecond => check_integrity(log).await,
         opened => opened,
@@ -229,12 +235,6 @@ fn options(file: &Path, signing: Signing) -> SqliteConnectOptions {
         Signing::EverySecond => options.pragma("wal_autocheckpoint", "0"),
         Signing::AtOnce => options,
     }
-}
-
-/// Distinguishes a file from another one with the same name.
-pub(crate) fn identity(file: &Path) -> Option<(u64, u64)> {
-    let found = std::fs::metadata(file).ok()?;
-    Some((found.dev(), found.ino()))
 }
 
 fn sibling(file: &Path, ending: &str) -> PathBuf {

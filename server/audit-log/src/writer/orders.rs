@@ -6,7 +6,7 @@ use tokio::{sync::oneshot, time::Instant};
 
 use crate::{
     Draft,
-    tables::{checkpoints::StoredCheckpoint, people::ErasureTarget, removals::Hold},
+    tables::{checkpoints::StoredCheckpoint, people::ErasureTarget, removals::RetentionHold},
 };
 
 pub(crate) type Reply<T> = oneshot::Sender<sqlx::Result<T>>;
@@ -98,6 +98,6 @@ pub(crate) enum ErasureResult {
 
 /// A change to the holds.
 pub(crate) enum HoldChange {
-    Add(Hold),
+    Add(RetentionHold),
     Release(String),
 }

@@ -19,14 +19,17 @@ impl Layout {
                 style: run.style,
             });
             rest = after;
-            let spaces = rest.iter().take_while(|it| it.character == ' ').count();
+            let spaces = rest
+                .iter()
+                .take_while(|glyph| glyph.character == ' ')
+                .count();
             rest = rest.get(spaces..).unwrap_or_default();
         }
         if !rest.is_empty()
             && let Some(last) = lines.last_mut()
         {
             let ellipsis = self.faces.glyphs("…", run.style);
-            let needed: f32 = ellipsis.iter().map(|it| it.width).sum();
+            let needed: f32 = ellipsis.iter().map(|glyph| glyph.width).sum();
             while last.width(1000.0) + needed > room && last.glyphs.pop().is_some() {}
             last.glyphs.extend(ellipsis);
         }
@@ -60,7 +63,9 @@ fn fitting(glyphs: &[Glyph], room: f32) -> usize {
             last_break = at;
         }
         if width > room && glyph.character != ' ' {
-            let found = [last_break, break_in_word].into_iter().find(|it| *it > 0);
+            let found = [last_break, break_in_word]
+                .into_iter()
+                .find(|position| *position > 0);
             return found.unwrap_or_else(|| at.max(1));
         }
         if breaks_after(glyph, glyphs.get(at + 1)) {
@@ -74,15 +79,14 @@ fn fitting(glyphs: &[Glyph], room: f32) -> usize {
 }
 
 fn breaks_after(glyph: &Glyph, next: Option<&Glyph>) -> bool {
-    let never_first = |it: &Glyph| "，。；：、！？）」』》”’,.;:!?)]".contains(it.character);
-    let is_chinese =
-        |it: &Glyph| matches!(it.character, '\u{3000}'..='\u{9fff}' | '\u{ff00}'..='\u{ffef}');
+    let never_first = |glyph: &Glyph| "，。；：、！？）」』》”’,.;:!?)]".contains(glyph.character);
+    let is_chinese = |glyph: &Glyph| matches!(glyph.character, '\u{3000}'..='\u{9fff}' | '\u{ff00}'..='\u{ffef}');
     let opens = "（「『《“‘([".contains(glyph.character);
     next.is_some_and(|next| (is_chinese(glyph) || is_chinese(next)) && !never_first(next) && !opens)
 }
 
 fn without_end_spaces(line: &[Glyph]) -> Vec<Glyph> {
-    let end = line.iter().rposition(|it| it.character != ' ');
+    let end = line.iter().rposition(|glyph| glyph.character != ' ');
     line.get(..end.map_or(0, |at| at + 1))
         .unwrap_or_default()
         .to_vec()

@@ -77,11 +77,11 @@ fn ocsf_events_have_all_required_fields() {
         assert_eq!(event["type_uid"], class * 100 + activity, "{event}");
         assert_eq!(event["status_id"], status, "{event}");
         assert_eq!(event["category_uid"], class / 1000, "{event}");
-        let own = OWN.iter().find(|(it, _)| *it == class).unwrap().1;
+        let own = OWN.iter().find(|(uid, _)| *uid == class).unwrap().1;
         for required in EVERY.iter().chain(own) {
             let value = event.pointer(required);
             assert!(
-                value.is_some_and(|it| !it.is_null() && *it != ""),
+                value.is_some_and(|value| !value.is_null() && *value != ""),
                 "{required} {event}"
             );
         }

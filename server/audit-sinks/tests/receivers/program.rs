@@ -5,7 +5,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use quorate_test_support::process;
+use quorate_test_base::process;
 
 /// A process that ends with the test.
 pub struct Program(pub Child);

@@ -7,7 +7,7 @@ use quorate_audit_log::{
 };
 use quorate_audit_sinks::{Lock, LockMode, ObjectStorage, ObjectStorageSettings, TlsCredentials};
 use quorate_model::Secret;
-use quorate_test_support::{process, tools};
+use quorate_test_base::{process, tools};
 use sha2::{Digest as _, Sha256};
 use url::Url;
 

@@ -13,13 +13,13 @@ use quorate_audit_log::{
     copies::{AuditSink, CopyKind, SinkSettings},
     verify_copied_entries, verify_log,
 };
-use quorate_audit_sinks::{Syslog, SyslogSettings, TlsCredentials, Transport};
+use quorate_audit_sinks::{Syslog, SyslogSettings, SyslogTransport, TlsCredentials};
 use quorate_audit_verify::{
     external_copies::ExternalCopies, note::verifier_keys, report::Report, verify::TrustedInputs,
 };
 use quorate_control::Control;
 use quorate_model::Source;
-use quorate_test_support::{process, tools, wait};
+use quorate_test_base::{process, tools, wait};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::{TIMEOUT_SECONDS, certificates::Authority, program::Program};
@@ -94,7 +94,7 @@ fn syslog(name: &str, kind: CopyKind, port: u16, authority: &Authority) -> Syslo
     sink.acknowledges = false;
     let settings = SyslogSettings {
         sink,
-        transport: Transport::Tls,
+        transport: SyslogTransport::Tls,
         host: "127.0.0.1".to_owned(),
         port,
         tls: TlsCredentials {
@@ -125,7 +125,11 @@ async fn write_and_wait(control: &Control, folder: &Path, more: u32) {
     let size = control.audit_log.size(&actor).await.unwrap();
     wait::for_some("rsyslog has everything", TIMEOUT_SECONDS, async || {
         let found = gathered(folder);
-        let newest = found.checkpoints.iter().map(|it| it.checkpoint.size).max();
+        let newest = found
+            .checkpoints
+            .iter()
+            .map(|signed| signed.checkpoint.size)
+            .max();
         let entries = u64::try_from(found.entries.len()).unwrap();
         (newest >= Some(size) && entries >= size).then_some(())
     })

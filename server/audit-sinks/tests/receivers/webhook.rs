@@ -6,7 +6,7 @@ use quorate_audit_log::{
 };
 use quorate_audit_sinks::{TlsCredentials, Webhook, WebhookSettings};
 use quorate_model::Secret;
-use quorate_test_support::process;
+use quorate_test_base::process;
 use sha2::{Digest as _, Sha256};
 use url::Url;
 

@@ -29,7 +29,7 @@ fn names_are_shown_only_with_their_key() {
         &[public(1)],
         &[key(1)],
     );
-    let has = |id: &str| part.windows(id.len()).any(|it| it == id.as_bytes());
+    let has = |id: &str| part.windows(id.len()).any(|window| window == id.as_bytes());
     assert!(has(person(1).id()) && !has(&people().text(|id| id == person(2).id())));
 }
 

@@ -8,10 +8,10 @@ use sha2::{Digest as _, Sha256};
 use super::{LogVerifier, TrustedInputs};
 use crate::{
     archive::{self, ArchiveError, MemberRange},
-    bundle::{self, MEMBERS},
+    bundle::{self, MEMBERS, Subtree},
     checkpoint::Signed,
     manifest::Manifest,
-    note::{self, Note},
+    note::{self, SignedNote},
     personal::People,
     report::Report,
     tree::Hash,
@@ -108,7 +108,7 @@ pub fn bundle<R: Read + Seek>(
         .last()
         .ok_or(VerifyError::Member(bundle::CHECKPOINTS))?;
     let manifest_note =
-        Note::parse(&signed_manifest).map_err(|_| VerifyError::Member(bundle::MANIFEST))?;
+        SignedNote::parse(&signed_manifest).map_err(|_| VerifyError::Member(bundle::MANIFEST))?;
     let manifest = Manifest::of(&manifest_note).ok_or(VerifyError::Member(bundle::MANIFEST))?;
 
     let mut report = Report::new("bundle", &newest.checkpoint.origin);
@@ -119,7 +119,10 @@ pub fn bundle<R: Read + Seek>(
     if !manifest_note
         .named()
         .all(|key| own.iter().any(|own| own.key() == key))
-        || manifest_note.signers(&own).map_or(0, |it| it.len()) != manifest_note.named().count()
+        || manifest_note
+            .signers(&own)
+            .map_or(0, |signers| signers.len())
+            != manifest_note.named().count()
     {
         report.fault("the manifest is signed with a key that is not in the bundle");
     }
@@ -144,7 +147,7 @@ pub fn bundle<R: Read + Seek>(
     for signed in &notes {
         walk.expect(&signed.checkpoint, "the bundle's checkpoint");
     }
-    trust.expect_outside(trusted.outside, &mut walk);
+    walk.expect_outside(&trust, trusted.outside);
     records(
         &mut file,
         members.range_of(bundle::RECORDS)?,
@@ -192,7 +195,11 @@ fn digests<R: Read + Seek>(
     report: &mut Report,
 ) -> Result<(), VerifyError> {
     let members = MEMBERS.iter().filter(|name| **name != bundle::MANIFEST);
-    let named: Vec<&str> = manifest.files.iter().map(|it| it.name.as_str()).collect();
+    let named: Vec<&str> = manifest
+        .files
+        .iter()
+        .map(|file| file.name.as_str())
+        .collect();
     if !members.clone().eq(named.iter()) {
         report.fault("the manifest lists other files than there are");
         return Ok(());
@@ -232,8 +239,8 @@ fn records<R: Read + Seek>(
     let mut gaps = gaps.lines().map(gap).peekable();
     let mut line = Vec::new();
     loop {
-        while let Some(gap) = gaps.next_if(|gap| gap.is_none_or(|it| begins(it, walk.size()))) {
-            let (level, index, hash) = gap.ok_or(VerifyError::Member(bundle::GAPS))?;
+        while let Some(gap) = gaps.next_if(|gap| gap.is_none_or(|gap| begins(gap, walk.size()))) {
+            let Subtree { level, index, hash } = gap.ok_or(VerifyError::Member(bundle::GAPS))?;
             walk.gap(level, index, hash);
         }
         line.clear();
@@ -253,16 +260,20 @@ fn records<R: Read + Seek>(
     }
 }
 
-fn begins((level, index, _): (u32, u64, Hash), at: u64) -> bool {
+fn begins(subtree: Subtree, at: u64) -> bool {
     1_u64
-        .checked_shl(level)
-        .and_then(|leaves| leaves.checked_mul(index))
+        .checked_shl(subtree.level)
+        .and_then(|leaves| leaves.checked_mul(subtree.index))
         == Some(at)
 }
 
-fn gap(line: &str) -> Option<(u32, u64, Hash)> {
+fn gap(line: &str) -> Option<Subtree> {
     let (level, rest) = line.split_once(' ')?;
     let (index, hash) = rest.split_once(' ')?;
-    let read = (level.parse().ok()?, index.parse().ok()?, Hash::parse(hash)?);
-    (format!("{} {} {}", read.0, read.1, read.2) == line).then_some(read)
+    let read = Subtree {
+        level: level.parse().ok()?,
+        index: index.parse().ok()?,
+        hash: Hash::parse(hash)?,
+    };
+    (format!("{} {} {}", read.level, read.index, read.hash) == line).then_some(read)
 }

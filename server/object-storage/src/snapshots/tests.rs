@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use age::secrecy::ExposeSecret as _;
-use quorate_audit_verify::note::{Note, SigningKey};
+use quorate_audit_verify::note::{SignedNote, SigningKey};
 use quorate_model::{ClusterSelector, SnapshotOrigin, Timestamp};
 use tempfile::TempDir;
 use url::Url;
@@ -46,8 +46,8 @@ impl Fixture {
         self.folder.path().join(name)
     }
 
-    fn manifest(&self) -> Manifest {
-        Manifest {
+    fn manifest(&self) -> SnapshotManifest {
+        SnapshotManifest {
             id: "1".to_owned(),
             cluster: "blue".to_owned(),
             origin: SnapshotOrigin::default(),
@@ -90,7 +90,7 @@ fn key(seed: u8) -> SigningKey {
 }
 
 fn sign(text: &str) -> Result<String, String> {
-    Note::sign(text, &[key(1)]).map_err(|error| error.to_string())
+    SignedNote::sign(text, &[key(1)]).map_err(|error| error.to_string())
 }
 
 #[tokio::test]
@@ -145,14 +145,14 @@ async fn encrypted_snapshot_returns_only_with_identity() {
 fn no_changed_manifest_has_a_valid_signature() {
     let (manifest, keys) = (Fixture::new().manifest(), [key(1).public().clone()]);
     let document = manifest.signed(sign).unwrap();
-    let signature = |keys: &[VerifierKey]| Manifest::open(&document, keys).unwrap().1;
+    let signature = |keys: &[VerifierKey]| SnapshotManifest::open(&document, keys).unwrap().1;
     assert_eq!(signature(&keys), Signature::Valid);
     assert_eq!(signature(&[key(2).public().clone()]), Signature::UnknownKey);
     assert_eq!(signature(&[]), Signature::Unchecked);
     for (place, bit) in (0..document.len()).flat_map(|place| (0..8).map(move |bit| (place, bit))) {
         let mut changed = document.clone();
         changed[place] ^= 1 << bit;
-        if let Ok((read, Signature::Valid)) = Manifest::open(&changed, &keys) {
+        if let Ok((read, Signature::Valid)) = SnapshotManifest::open(&changed, &keys) {
             assert_eq!(read, manifest, "byte {place}, bit {bit}");
         }
     }

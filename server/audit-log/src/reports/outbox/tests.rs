@@ -2,7 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
-use super::{pending::file_entry, *};
+use super::{file_entry, *};
 
 /// Queues a report with one file.
 fn queue_report(folder: &Path, content: &[u8]) {
@@ -14,11 +14,7 @@ fn queue_report(folder: &Path, content: &[u8]) {
         files: vec![file_entry(folder, "daily.pdf", "application/pdf").unwrap()],
         folder: PathBuf::new(),
     };
-    std::fs::write(
-        folder.join(MANIFEST_FILE),
-        serde_json::to_vec(&delivery).unwrap(),
-    )
-    .unwrap();
+    std::fs::write(folder.join(MANIFEST_FILE), delivery.encode().unwrap()).unwrap();
 }
 
 #[tokio::test]

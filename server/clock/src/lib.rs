@@ -1,4 +1,6 @@
-//! The time of the machine, and its jumps.
+//! The time of the machine, its jumps, and durations as people write them.
+
+mod time_span;
 
 use std::{
     path::Path,
@@ -7,6 +9,8 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_model::Timestamp;
+
+pub use self::time_span::TimeSpan;
 
 /// How far the wall clock may differ before this clock follows it, in milliseconds.
 const FOLLOW_AFTER_MS: i64 = 1_000;
@@ -19,6 +23,12 @@ const MAX_JUMPS: usize = 16;
 const SYNCHRONIZED: &str = "/run/systemd/timesync/synchronized";
 /// Three times the longest poll interval of this daemon, which is 2,048 s.
 const MAX_SYNC_AGE: Duration = Duration::from_secs(3 * 2_048);
+
+/// The time of the wall clock, for callers that do not need to notice its jumps.
+#[must_use]
+pub fn now() -> Timestamp {
+    Timestamp::from_unix_ms(wall())
+}
 
 /// Runs with the monotonic clock, and follows the wall clock when that differs by more than a second,
 /// in either direction. So its time can go back: the order of audit entries is their number.
