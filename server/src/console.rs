@@ -2,7 +2,6 @@
 //! `demo` and the tests start it the same way.
 
 pub(crate) mod copies;
-pub(crate) mod credential_reload;
 pub mod notifications;
 pub(crate) mod reload;
 pub(crate) mod standby;
@@ -16,6 +15,7 @@ use quorate_control::{
     StorageSettings,
     step_up::{RelyingParty, StepUpRules},
 };
+use quorate_drivers::discovery::DnsServer;
 use tokio_util::sync::CancellationToken;
 use tower::{Layer as _, util::MapRequestLayer};
 use url::Url;
@@ -47,7 +47,7 @@ pub const IDENTITY_MODE_FILE: &str = "identity_mode";
 const RECORD: Duration = Duration::from_secs(7);
 
 /// The settings of a server.
-pub struct Settings {
+pub struct ConsoleSettings {
     pub listen: Listen,
     /// Quorate's own TLS certificates.
     pub certificates: Option<TlsFiles>,
@@ -94,7 +94,7 @@ pub struct Settings {
     pub configuration: Option<String>,
 }
 
-impl Settings {
+impl ConsoleSettings {
     /// Settings for `data_dir` and `listen`, without clusters.
     #[must_use]
     pub fn new(data_dir: PathBuf, listen: Listen) -> Self {
@@ -144,7 +144,7 @@ impl Application {
     ///
     /// # Errors
     /// If the address is taken or the data directory cannot be used.
-    pub async fn build(settings: Settings) -> anyhow::Result<Self> {
+    pub async fn build(settings: ConsoleSettings) -> anyhow::Result<Self> {
         let socket = Socket::bind(&settings.listen, settings.certificates.as_ref()).await?;
         let break_glass = match &settings.break_glass {
             Some(socket_settings) => Some(
@@ -166,7 +166,7 @@ impl Application {
             lock: settings.lock,
             read_only: settings.read_only,
             clusters: settings.clusters,
-            resolver: settings.resolver,
+            resolver: settings.resolver.map(DnsServer::resolver),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             session_idle: settings.session_idle,
             session_absolute: settings.session_absolute,
@@ -192,8 +192,10 @@ impl Application {
         }
         control.snapshots.set_limits(settings.snapshots);
         control.backups.set_schedule(settings.backup);
-        let receivers = settings.notify.into_iter();
-        let receivers = receivers.map(|receiver| receiver.linking_to(&external));
+        let receivers = settings
+            .notify
+            .into_iter()
+            .map(|receiver| receiver.linking_to(&external));
         control
             .notifications
             .set_receivers(receivers.collect())
@@ -270,7 +272,8 @@ impl Application {
             stop.cancelled_owned().await;
             closing.cancel();
         });
-        let (control, closing) = (&self.console.control, &self.console.closing);
+        let control = &self.console.control;
+        let closing = &self.console.closing;
         let asserting = self.console.identity.trusted_proxies();
         let proxies = self.console.proxies.iter().chain(asserting);
         let open = OpenConnections::within_open_files(proxies.cloned().collect());

@@ -15,7 +15,6 @@ mod memory;
 mod multi_group;
 mod poll_result;
 mod probe;
-mod progress;
 pub(crate) mod recognition;
 mod recovery;
 mod traffic;
@@ -28,38 +27,40 @@ use std::{
 
 use async_trait::async_trait;
 use events::AgentEvents;
-use futures::future::join_all;
 use memory::ClusterMemory;
 use multi_group::MultiGroup;
 use probe::{GROUP, NodeResponse};
-use quorate_domain::{groups::GroupTable, health::Lineage};
+use quorate_domain::groups::GroupTable;
+use quorate_driver_api::{
+    Applied, Depth, Diagnosis, Driver, PollContext, RestartTest, SnapshotTarget,
+};
 use quorate_model::{
     Action, Kind, MemberId, NodeProbe, Observation, PortState, RecoveryOperation, Step, Thresholds,
-    TrafficReport, capability,
+    Timestamp, TrafficReport, capability,
 };
 use tokio::{sync::watch, time::Instant};
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, Driver, SnapshotTarget,
+    ConnectError, ConnectionSettings,
     common::{
         adaptive_timeout::AdaptiveTimeout,
         address_book::{AddressBook, Preference},
         events::Followers,
-        history::former_urls,
+        lineage::former_urls,
         notes::client_certificate,
+        polling::poll_nodes,
         recovery::{complete_probe, decide, status_wait},
         replacement::{Decision, Replacement},
         replication::storing,
         traffic::read_all,
     },
-    discovery::MemberAddresses,
     http::{Client, may_follow},
 };
 
 /// The driver for one cluster of agents.
 pub struct Agent {
-    connection: Connection,
+    connection: ConnectionSettings,
     client: Client,
     memory: Mutex<ClusterMemory>,
     timeouts: AdaptiveTimeout,
@@ -73,9 +74,9 @@ pub struct Agent {
 impl Agent {
     /// # Errors
     /// If a seed is no address or the certificates cannot be used.
-    pub fn connect(connection: Connection) -> Result<Arc<dyn Driver>, ConnectError> {
+    pub fn connect(connection: ConnectionSettings) -> Result<Arc<dyn Driver>, ConnectError> {
         // Agents report their addresses themselves.
-        let connection = Connection {
+        let connection = ConnectionSettings {
             api_address_pattern: None,
             ..connection
         };
@@ -103,81 +104,19 @@ impl Agent {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Polls all known members, then once more those that the responses name.
-    async fn probe_all(&self, depth: Depth, deadline: Duration) -> BTreeMap<Url, NodeResponse> {
-        let end = Instant::now() + deadline;
-        let mut responses = BTreeMap::new();
-        for _ in 0..2 {
-            let known = self.memory().addresses();
-            let new: Vec<Url> = known
-                .into_iter()
-                .filter(|url| !responses.contains_key(url))
-                .collect();
-            if new.is_empty() {
-                break;
-            }
-            let left = end.saturating_duration_since(Instant::now());
-            let wait = self.connection.status_timeout.min(left);
-            let answers =
-                join_all(new.into_iter().map(|url| self.poll_node(url, depth, wait))).await;
-            self.memory().learn(&answers);
-            responses.extend(
-                answers
-                    .into_iter()
-                    .map(|answer| (answer.url.clone(), answer)),
-            );
-        }
-        responses
+    fn update_from(&self, context: &PollContext) {
+        let lineage = &context.lineage;
+        let mut memory = self.memory();
+        memory.cluster_id = memory.cluster_id.take().or(lineage.cluster_id.clone());
+        let address_book = &mut memory.address_book;
+        address_book.update_from(context);
+        // The lineage has the addresses as agents reported them, unchecked.
+        let mut former = former_urls(lineage);
+        former.retain(|url| address_book.configured().any(|seed| may_follow(seed, url)));
+        address_book.set_former(former, lineage.former_cluster_id());
     }
 
-    async fn poll_node(&self, url: Url, depth: Depth, most: Duration) -> NodeResponse {
-        let (token, url) = (self.connection.token.as_ref(), &url);
-        let probing = |wait| probe::probe_node(&self.client, token, url.clone(), &self.group, wait);
-        let mut response = self.timeouts.limit(url, None, depth, most, probing).await;
-        response.add_server_facts(self.client.connections().server_facts(url));
-        response
-    }
-
-    async fn send(&self, step: &Step, target: &SnapshotTarget) -> Applied {
-        match &step.action {
-            Action::Snapshot if self.has_download() => {
-                download::of_program(self, step, target).await
-            }
-            Action::Recover {
-                operation: RecoveryOperation::Save { member, address },
-            } => download::of_member(self, (member, address), target).await,
-            _ => change::apply(self, step).await,
-        }
-    }
-
-    /// Never for one group of many: its file would count as a snapshot of the program.
-    fn has_download(&self) -> bool {
-        let capabilities = match &self.multi_group {
-            None => return false,
-            Some(multi_group) if multi_group.has_many_groups() => multi_group.capabilities(),
-            Some(_) => self.memory().capabilities.clone(),
-        };
-        !capability::keeps_snapshots(Kind::Agent, &capabilities)
-    }
-
-    /// The last index in the log of `member`; `None` unless it responds at `url` and its Raft runs.
-    async fn last_index(&self, member: MemberId, url: Url) -> Option<u64> {
-        let wait = self.connection.status_timeout;
-        let response = self.poll_node(url, Depth::Complete, wait).await;
-        let is_member = response.id() == Some(&member) && self.memory().is_own(&response);
-        let status = response.self_report()?;
-        let runs = response.answered() && status.fault.is_none();
-        status.last_index.filter(|_| is_member && runs)
-    }
-}
-
-#[async_trait]
-impl Driver for Agent {
-    fn kind(&self) -> Kind {
-        Kind::Agent
-    }
-
-    async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
+    async fn poll_members(&self, depth: Depth, deadline: Duration) -> Observation {
         let responses = match &self.multi_group {
             None => self.probe_all(depth, deadline).await,
             Some(multi_group) if multi_group.has_many_groups() => {
@@ -205,8 +144,10 @@ impl Driver for Agent {
             let mut observation = poll_result::build_observation(&mut memory, &responses);
             if self.multi_group.is_none() {
                 // Only the snapshot of the whole program is downloaded and stored.
-                let capabilities = observation.capabilities.iter_mut();
-                capabilities.for_each(|it| it.adds_download = false);
+                observation
+                    .capabilities
+                    .iter_mut()
+                    .for_each(|capability| capability.adds_download = false);
             }
             let notes = &mut observation.notes;
             notes.extend(client_certificate(self.client.connections()));
@@ -220,6 +161,77 @@ impl Driver for Agent {
         observation
     }
 
+    /// Polls all known members, then once more those that the responses name.
+    async fn probe_all(&self, depth: Depth, deadline: Duration) -> BTreeMap<Url, NodeResponse> {
+        let end = Instant::now() + deadline;
+        let targets = || {
+            self.memory()
+                .addresses()
+                .into_iter()
+                .map(|url| (url, ()))
+                .collect()
+        };
+        let probe = |url, ()| {
+            let left = end.saturating_duration_since(Instant::now());
+            self.poll_node(url, depth, self.connection.status_timeout.min(left))
+        };
+        let responses =
+            poll_nodes(targets, probe, |responses| self.memory().learn(responses)).await;
+        responses
+            .into_iter()
+            .map(|response| (response.url.clone(), response))
+            .collect()
+    }
+
+    async fn poll_node(&self, url: Url, depth: Depth, most: Duration) -> NodeResponse {
+        let token = self.connection.token.as_ref();
+        let url = &url;
+        let probing = |wait| probe::probe_node(&self.client, token, url.clone(), &self.group, wait);
+        let mut response = self.timeouts.limit(url, None, depth, most, probing).await;
+        response.add_server_facts(self.client.connections().server_facts(url));
+        response
+    }
+
+    async fn send(&self, step: &Step, target: &SnapshotTarget) -> Applied {
+        match &step.action {
+            Action::Snapshot if self.has_download() => {
+                download::of_program(self, step, target).await
+            }
+            Action::Recover {
+                operation: RecoveryOperation::Save { member, address },
+            } => download::of_member(self, member, address, target).await,
+            _ => change::apply(self, step).await,
+        }
+    }
+
+    /// Never for one group of many: its file would count as a snapshot of the program.
+    fn has_download(&self) -> bool {
+        let capabilities = match &self.multi_group {
+            None => return false,
+            Some(multi_group) if multi_group.has_many_groups() => multi_group.capabilities(),
+            Some(_) => self.memory().capabilities.clone(),
+        };
+        !capability::keeps_snapshots(Kind::Agent, &capabilities)
+    }
+
+    /// The last index in the log of `member`; `None` unless it responds at `url` and its Raft runs.
+    async fn last_index(&self, member: MemberId, url: Url) -> Option<u64> {
+        let wait = self.connection.status_timeout;
+        let response = self.poll_node(url, Depth::Complete, wait).await;
+        let is_member = response.id() == Some(&member) && self.memory().is_own(&response);
+        let status = response.self_report()?;
+        let runs = response.answered() && status.fault.is_none();
+        status.last_index.filter(|_| is_member && runs)
+    }
+}
+
+#[async_trait]
+impl Driver for Agent {
+    async fn poll(&self, depth: Depth, context: &PollContext, deadline: Duration) -> Observation {
+        self.update_from(context);
+        self.poll_members(depth, deadline).await
+    }
+
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
         let decision = decide(self, step, self.connection.status_timeout).await;
         let decision = decision.unwrap_or_else(|| self.memory().replacement.decide(step));
@@ -228,7 +240,9 @@ impl Driver for Agent {
             Decision::Refuse(refused) => refused,
             Decision::Accept(successor, accepted) => {
                 self.memory().continue_with(successor);
-                self.multi_group.iter().for_each(MultiGroup::forget);
+                if let Some(multi_group) = &self.multi_group {
+                    multi_group.forget();
+                }
                 accepted
             }
         }
@@ -285,23 +299,12 @@ impl Driver for Agent {
         self.memory().cluster_id.clone()
     }
 
-    fn recall(&self, history: &Lineage, addresses: &MemberAddresses) {
-        let mut memory = self.memory();
-        memory.cluster_id = memory.cluster_id.take().or(history.cluster_id.clone());
-        let address_book = &mut memory.address_book;
-        address_book.recall(addresses);
-        // The history has the addresses as agents reported them, unchecked.
-        let mut former = former_urls(history);
-        former.retain(|url| address_book.configured().any(|seed| may_follow(seed, url)));
-        address_book.set_former(former, history.former_cluster_id());
-    }
-
     fn pushes(&self) -> Option<watch::Receiver<u64>> {
         self.multi_group.as_ref().map(|_| self.followers.pushes())
     }
 
     fn groups(&self) -> Option<Arc<RwLock<GroupTable>>> {
-        self.multi_group.as_ref()?.fleet()
+        self.multi_group.as_ref()?.table()
     }
 
     fn group(&self, group: &str) -> Option<Arc<dyn Driver>> {
@@ -323,14 +326,6 @@ impl Driver for Agent {
         }))
     }
 
-    fn set_seeds(&self, seeds: &[Url]) {
-        self.memory().address_book.set_seeds(seeds);
-    }
-
-    fn set_fallback_addresses(&self, addresses: &[Url]) {
-        self.memory().address_book.set_remembered(addresses);
-    }
-
     /// Agents themselves refuse a change after which too few voters would have answered the leader
     /// recently, so only the stored entries are left to prove.
     async fn confirm_replication(
@@ -339,12 +334,25 @@ impl Driver for Agent {
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
         let until = (Instant::now() + deadline).into_std();
-        let observation = self.observe(self.connection.status_timeout * 2).await;
+        let observation = self
+            .poll_members(Depth::Complete, self.connection.status_timeout * 2)
+            .await;
         let last_index_at = move |id, url| self.last_index(id, url);
         Some(storing(&observation, members, until, last_index_at).await)
     }
 
-    async fn diagnose(&self) -> Vec<Diagnosis> {
+    async fn test_restart(&self, _test: RestartTest) -> bool {
+        false
+    }
+
+    async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        None
+    }
+
+    async fn diagnose(&self, context: &PollContext) -> Vec<Diagnosis> {
+        self.update_from(context);
         check::check(self).await
     }
 }

@@ -1,8 +1,8 @@
 //! What drivers have in common, so that a backend implements only what differs.
 //!
 //! A backend implements [`Backend`](backend::Backend): it polls one node, reads what only the
-//! leader reports, and sends an action. [`PolledDriver`](backend::PolledDriver) turns that into a
-//! [`Driver`](crate::Driver):
+//! leader reports, and sends an action. [`PolledDriver`](polled_driver::PolledDriver) turns that into a
+//! [`Driver`](quorate_driver_api::Driver):
 //!
 //! - `polling`: one complete poll of all members, in two rounds
 //! - `pulse`: the polls between complete ones, with the cheapest calls
@@ -17,7 +17,7 @@
 //! - `check`: lines of `quorate check`
 //! - `replacement`: notices that another cluster took the place of the polled one
 //! - `recovery`: the state of a single node, and the choice of a recovered cluster
-//! - `history`: several leaders, and former voters that respond
+//! - `lineage`: several leaders, and former voters that respond
 //! - `replication`: proof that a leader replicates to members now
 //! - `metrics_page`: the start time of a process, and labels, from its metrics
 //! - `traffic`: reads the metrics of all members
@@ -30,13 +30,14 @@ pub(crate) mod background;
 pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod events;
-pub(crate) mod history;
+pub(crate) mod lineage;
 pub(crate) mod metrics_page;
 pub(crate) mod node;
 pub(crate) mod notes;
 pub(crate) mod observation;
 pub(crate) mod outcome;
 pub(crate) mod peer_ports;
+pub(crate) mod polled_driver;
 pub(crate) mod polling;
 pub(crate) mod pulse;
 pub(crate) mod recent;

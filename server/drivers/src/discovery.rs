@@ -4,94 +4,52 @@
 //! in use, and an issue names the cause. A source only provides addresses to start from; the
 //! cluster itself always decides who its members are.
 
-mod catalogue;
 mod error;
-mod member_addresses;
+
 pub(crate) mod names;
-mod nodes;
 mod seed;
-mod service;
 mod source;
 
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
 
-use async_trait::async_trait;
 use error::SourceError;
 use futures::future::join_all;
-pub use member_addresses::MemberAddresses;
-pub use names::addresses_of;
-use quorate_domain::{groups::GroupTable, health::Lineage};
+pub use names::DnsServer;
+use quorate_driver_api::Diagnosis;
 use quorate_limits::SEED_ADDRESSES;
-use quorate_model::{
-    Kind, MemberId, NodeProbe, Note, Observation, PortState, Step, Timestamp, TrafficReport,
-};
+use quorate_model::{DiscoveredNode, Note, Observation};
 pub use seed::{Seed, SeedError};
-use source::{Source, SourceAnswer};
+use source::{SeedSource, SourceAnswer};
 use tokio::{sync::watch, task::AbortHandle, time::timeout};
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, Driver, RestartTest, SnapshotTarget,
-    common::check::{fine, problem},
+    ConnectError, ConnectionSettings,
+    common::check::{failed, fine},
     http::{address_of, origin, plain_http},
 };
 
 /// How long the first poll waits for the first answers of the sources.
 const FIRST_ANSWERS_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// Creates the driver for `connection`. `create` makes the driver for plain addresses; if the seeds
-/// contain sources, it gets their addresses as seeds. With sources, Tokio must be running.
-///
-/// # Errors
-/// If a seed is invalid, and those of `create`.
-pub(crate) fn connect(
-    mut connection: Connection,
-    create: impl FnOnce(Connection) -> Result<Arc<dyn Driver>, ConnectError>,
-) -> Result<Arc<dyn Driver>, ConnectError> {
-    if !connection.seeds.iter().any(|seed| Seed::is_source(seed)) {
-        return create(connection);
-    }
-    let seeds: Vec<Seed> = connection
-        .seeds
-        .iter()
-        .map(|seed| Seed::parse(seed))
-        .collect::<Result<_, _>>()?;
-    let resolver = connection.lookups.resolver;
-    connection.lookups.are_local = seeds.iter().all(|seed| seed.is_local(resolver));
-    let mut entries = Vec::new();
-    for seed in seeds {
-        entries.push(match seed {
-            Seed::Address(url) => Entry::Fixed(url),
-            seed => Entry::Source(Source::new(seed, &connection)?),
-        });
-    }
-    connection.seeds.retain(|seed| !Seed::is_source(seed));
-    let driver = create(connection)?;
-    Ok(Arc::new(DiscoveringDriver::start(driver, entries)))
-}
-
 /// One configured seed, in the order of the configuration.
-enum Entry {
+enum SeedEntry {
     Fixed(Url),
-    Source(Source),
+    Source(SeedSource),
 }
 
-/// Wraps a driver whose seeds come from sources. The sources are queried until this is dropped.
-struct DiscoveringDriver {
-    /// That of `shared`, or the driver of one of its groups.
-    driver: Arc<dyn Driver>,
+/// The sources among the seeds of one cluster. They are queried until this is dropped.
+pub(crate) struct SeedSources {
     shared: Arc<Shared>,
-    /// Empty for a group.
     tasks: Vec<AbortHandle>,
 }
 
 struct Shared {
-    driver: Arc<dyn Driver>,
-    entries: Vec<Entry>,
+    entries: Vec<SeedEntry>,
     states: Mutex<SourceStates>,
     /// How many sources have been queried at least once.
     queried: watch::Sender<usize>,
@@ -100,7 +58,7 @@ struct Shared {
 /// The state of each entry. Fixed addresses never change.
 struct SourceStates {
     each: Vec<SourceState>,
-    /// The seeds that the driver has now.
+    /// The seeds for the next poll.
     current: Vec<Url>,
 }
 
@@ -113,15 +71,44 @@ struct SourceState {
     queried: bool,
 }
 
-impl DiscoveringDriver {
-    fn start(driver: Arc<dyn Driver>, entries: Vec<Entry>) -> Self {
-        let state = |entry: &Entry| match entry {
-            Entry::Fixed(url) => SourceState {
+impl SeedSources {
+    /// Removes the sources from the seeds of `connection`, and starts to query them. `None` if there are none;
+    /// otherwise Tokio must be running.
+    ///
+    /// # Errors
+    /// If a seed is invalid.
+    pub(crate) fn take_from(
+        connection: &mut ConnectionSettings,
+    ) -> Result<Option<Self>, ConnectError> {
+        if !connection.seeds.iter().any(|seed| Seed::is_source(seed)) {
+            return Ok(None);
+        }
+        let seeds: Vec<Seed> = connection
+            .seeds
+            .iter()
+            .map(|seed| Seed::parse(seed))
+            .collect::<Result<_, _>>()?;
+        let resolver = connection.lookups.resolver;
+        connection.lookups.are_local = seeds.iter().all(|seed| seed.is_local(resolver));
+        let mut entries = Vec::new();
+        for seed in seeds {
+            entries.push(match seed {
+                Seed::Address(url) => SeedEntry::Fixed(url),
+                seed => SeedEntry::Source(SeedSource::new(seed, connection)?),
+            });
+        }
+        connection.seeds.retain(|seed| !Seed::is_source(seed));
+        Ok(Some(Self::start(entries)))
+    }
+
+    fn start(entries: Vec<SeedEntry>) -> Self {
+        let state = |entry: &SeedEntry| match entry {
+            SeedEntry::Fixed(url) => SourceState {
                 addresses: vec![url.clone()],
                 queried: true,
                 ..SourceState::default()
             },
-            Entry::Source(_) => SourceState::default(),
+            SeedEntry::Source(_) => SourceState::default(),
         };
         let each: Vec<SourceState> = entries.iter().map(state).collect();
         let states = SourceStates {
@@ -129,32 +116,76 @@ impl DiscoveringDriver {
             each,
         };
         let shared = Arc::new(Shared {
-            driver: Arc::clone(&driver),
             states: Mutex::new(states),
             queried: watch::Sender::new(0),
             entries,
         });
         let sources = 0..shared.entries.len();
         let tasks = sources
-            .filter(|at| matches!(shared.entries.get(*at), Some(Entry::Source(_))))
+            .filter(|at| matches!(shared.entries.get(*at), Some(SeedEntry::Source(_))))
             .map(|at| tokio::spawn(follow(Arc::clone(&shared), at)).abort_handle())
             .collect();
-        Self {
-            driver,
-            shared,
-            tasks,
-        }
+        Self { shared, tasks }
     }
 
-    /// Waits until every source has been queried once, at most `most`.
-    async fn first_answers(&self, most: Duration) {
+    /// Waits until every source has been queried once, for a part of a poll's `deadline`.
+    pub(crate) async fn wait_for_first_answers(&self, deadline: Duration) {
+        let most = FIRST_ANSWERS_TIMEOUT.min(deadline / 3);
         let sources = self.tasks.len();
         let mut queried = self.shared.queried.subscribe();
         let _late = timeout(most, queried.wait_for(|queried| *queried >= sources)).await;
     }
+
+    /// The fixed seeds and the addresses from the sources; `None` until there is one.
+    pub(crate) fn seeds(&self) -> Option<Vec<Url>> {
+        Some(self.shared.states().current.clone()).filter(|seeds| !seeds.is_empty())
+    }
+
+    /// What is wrong with the sources.
+    pub(crate) fn notes(&self) -> Vec<Note> {
+        self.shared.notes()
+    }
+
+    /// Adds the nodes that the sources list, and the zones of members.
+    pub(crate) fn add_discovered(&self, observation: &mut Observation) {
+        let nodes = self.shared.discovered_nodes();
+        observation.notes.push(Note::Discovered { nodes });
+        let Some(membership) = &mut observation.membership else {
+            return;
+        };
+        let states = self.shared.states();
+        for member in membership
+            .members
+            .iter_mut()
+            .filter(|member| member.zone.is_none())
+        {
+            let url = member
+                .api_address
+                .as_deref()
+                .and_then(|address| origin(address).ok());
+            member.zone = url.and_then(|url| states.zone_of(&url));
+        }
+    }
+
+    /// Queries each source now, and reports its answer.
+    pub(crate) async fn diagnose(&self) -> Vec<Diagnosis> {
+        let entries = self.shared.entries.iter().enumerate();
+        let sources = entries.filter_map(|(at, entry)| match entry {
+            SeedEntry::Source(source) => {
+                Some(async move { (at, source, source.query(None).await) })
+            }
+            SeedEntry::Fixed(_) => None,
+        });
+        let mut lines = Vec::new();
+        for (at, source, found) in join_all(sources).await {
+            lines.push(line(source, &found));
+            self.shared.learn(at, found);
+        }
+        lines
+    }
 }
 
-impl Drop for DiscoveringDriver {
+impl Drop for SeedSources {
     fn drop(&mut self) {
         for task in &self.tasks {
             task.abort();
@@ -164,10 +195,11 @@ impl Drop for DiscoveringDriver {
 
 /// Queries one source for as long as the driver exists.
 async fn follow(shared: Arc<Shared>, at: usize) {
-    let Some(Entry::Source(source)) = shared.entries.get(at) else {
+    let Some(SeedEntry::Source(source)) = shared.entries.get(at) else {
         return;
     };
-    let (mut failures, mut since) = (0, None);
+    let mut failures = 0;
+    let mut since = None;
     loop {
         let began = Instant::now();
         let found = source.query(since).await;
@@ -190,44 +222,55 @@ impl Shared {
         self.states.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Stores an answer or an error, and updates the driver's seeds if they changed.
+    /// Stores an answer or an error, and updates the seeds.
     fn learn(&self, at: usize, found: Result<SourceAnswer, SourceError>) {
-        let new_seeds = {
-            let mut states = self.states();
-            let Some(state) = states.each.get_mut(at) else {
-                return;
-            };
-            let first = !std::mem::replace(&mut state.queried, true);
-            match found {
-                Ok(found) => {
-                    state.addresses = found.addresses;
-                    state.zones = found.zones;
-                    state.error = None;
-                }
-                Err(error) => state.error = Some(error),
-            }
-            if first {
-                self.queried.send_modify(|queried| *queried += 1);
-            }
-            let addresses = merge_addresses(&states.each);
-            let moved = addresses != states.current && !addresses.is_empty();
-            if moved {
-                states.current.clone_from(&addresses);
-            }
-            moved.then_some(addresses)
+        let mut states = self.states();
+        let Some(state) = states.each.get_mut(at) else {
+            return;
         };
-        if let Some(seeds) = new_seeds {
-            let reported: Vec<String> = seeds.iter().map(address_of).collect();
-            tracing::info!(seeds = reported.join(", "), "seeds changed");
-            self.driver.set_seeds(&seeds);
+        let first = !std::mem::replace(&mut state.queried, true);
+        match found {
+            Ok(found) => {
+                state.addresses = found.addresses;
+                state.zones = found.zones;
+                state.error = None;
+            }
+            Err(error) => state.error = Some(error),
         }
+        if first {
+            self.queried.send_modify(|queried| *queried += 1);
+        }
+        let addresses = merge_addresses(&states.each);
+        if addresses != states.current && !addresses.is_empty() {
+            let reported: Vec<String> = addresses.iter().map(address_of).collect();
+            tracing::info!(seeds = reported.join(", "), "seeds changed");
+            states.current = addresses;
+        }
+    }
+
+    /// The last answer of a failing source may list an address that now belongs to someone else.
+    fn discovered_nodes(&self) -> Vec<DiscoveredNode> {
+        let states = self.states();
+        let is_listed = |url: &&Url| {
+            self.entries.iter().zip(&states.each).any(|(entry, state)| {
+                matches!(entry, SeedEntry::Source(_))
+                    && state.error.is_none()
+                    && state.addresses.contains(*url)
+            })
+        };
+        let listed = states.current.iter().filter(is_listed);
+        let nodes = listed.map(|url| DiscoveredNode {
+            address: address_of(url),
+            zone: states.zone_of(url),
+        });
+        nodes.collect()
     }
 
     fn notes(&self) -> Vec<Note> {
         let states = self.states();
         let mut notes = Vec::new();
         for (entry, state) in self.entries.iter().zip(&states.each) {
-            let Entry::Source(source) = entry else {
+            let SeedEntry::Source(source) = entry else {
                 continue;
             };
             notes.extend(source.query_url().and_then(plain_http));
@@ -244,6 +287,16 @@ impl Shared {
     }
 }
 
+impl SourceStates {
+    /// A member keeps its zone while the source fails.
+    fn zone_of(&self, url: &Url) -> Option<String> {
+        self.each
+            .iter()
+            .find_map(|state| state.zones.get(url))
+            .cloned()
+    }
+}
+
 /// All addresses in the order of the configuration, without duplicates.
 fn merge_addresses(each: &[SourceState]) -> Vec<Url> {
     let mut addresses: Vec<Url> = Vec::new();
@@ -255,117 +308,7 @@ fn merge_addresses(each: &[SourceState]) -> Vec<Url> {
     addresses
 }
 
-#[async_trait]
-impl Driver for DiscoveringDriver {
-    fn kind(&self) -> Kind {
-        self.driver.kind()
-    }
-
-    async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
-        let began = Instant::now();
-        self.first_answers(FIRST_ANSWERS_TIMEOUT.min(deadline / 3))
-            .await;
-        let left = deadline.saturating_sub(began.elapsed());
-        let mut observation = self.driver.poll(depth, left).await;
-        if !self.tasks.is_empty() {
-            observation.notes.extend(self.shared.notes());
-        }
-        self.shared.add_discovered(&mut observation);
-        observation
-    }
-
-    async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
-        self.driver.apply(step, target).await
-    }
-
-    async fn confirm_replication(
-        &self,
-        members: &[MemberId],
-        deadline: Duration,
-    ) -> Option<Vec<MemberId>> {
-        self.driver.confirm_replication(members, deadline).await
-    }
-
-    async fn test_restart(&self, test: RestartTest) -> bool {
-        self.driver.test_restart(test).await
-    }
-
-    async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
-        self.driver.instance(member, deadline).await
-    }
-
-    async fn traffic(&self, deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
-        self.shared.driver.traffic(deadline).await
-    }
-
-    async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
-        self.driver.is_listening(address, deadline).await
-    }
-
-    async fn port_state(&self, address: &str, deadline: Duration) -> Option<PortState> {
-        self.driver.port_state(address, deadline).await
-    }
-
-    async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
-        self.driver.probe(api_address, deadline).await
-    }
-
-    async fn log_in_at(&self, api_address: &str, deadline: Duration) {
-        self.driver.log_in_at(api_address, deadline).await;
-    }
-
-    fn credential_created_at(&self) -> Option<Timestamp> {
-        self.driver.credential_created_at()
-    }
-
-    fn cluster_id(&self) -> Option<String> {
-        self.driver.cluster_id()
-    }
-
-    fn recall(&self, history: &Lineage, addresses: &MemberAddresses) {
-        self.driver.recall(history, addresses);
-    }
-
-    fn set_fallback_addresses(&self, addresses: &[Url]) {
-        self.driver.set_fallback_addresses(addresses);
-    }
-
-    fn pushes(&self) -> Option<watch::Receiver<u64>> {
-        self.driver.pushes()
-    }
-
-    fn groups(&self) -> Option<Arc<RwLock<GroupTable>>> {
-        self.driver.groups()
-    }
-
-    fn group(&self, group: &str) -> Option<Arc<dyn Driver>> {
-        Some(Arc::new(Self {
-            driver: self.driver.group(group)?,
-            shared: Arc::clone(&self.shared),
-            tasks: Vec::new(),
-        }))
-    }
-
-    /// Reports the present answer of each source, then checks the addresses.
-    async fn diagnose(&self) -> Vec<Diagnosis> {
-        let entries = self.shared.entries.iter().enumerate();
-        let sources = entries.filter_map(|(at, entry)| match entry {
-            Entry::Source(source) => Some(async move { (at, source, source.query(None).await) }),
-            Entry::Fixed(_) => None,
-        });
-        let mut lines = Vec::new();
-        for (at, source, found) in join_all(sources).await {
-            lines.push(line(source, &found));
-            self.shared.learn(at, found);
-        }
-        if !self.shared.states().current.is_empty() {
-            lines.extend(self.driver.diagnose().await);
-        }
-        lines
-    }
-}
-
-fn line(source: &Source, found: &Result<SourceAnswer, SourceError>) -> Diagnosis {
+fn line(source: &SeedSource, found: &Result<SourceAnswer, SourceError>) -> Diagnosis {
     match found {
         Ok(found) => {
             let addresses: Vec<String> = found.addresses.iter().map(address_of).collect();
@@ -378,7 +321,7 @@ fn line(source: &Source, found: &Result<SourceAnswer, SourceError>) -> Diagnosis
         }
         Err(error) => {
             let text = format!("Cannot discover members with {source}: {error}.");
-            problem(error.code(), text, error.hint()).of_seed(source.to_string())
+            failed(error.code(), text, error.hint()).of_seed(source.to_string())
         }
     }
 }

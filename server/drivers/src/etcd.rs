@@ -5,7 +5,6 @@
 //! may never be answered, and the leader considers a frozen member healthy. The driver decides nothing: it
 //! reports what each member says, applies one step, and reports unknown results as unknown.
 
-mod acknowledgement;
 mod answers;
 mod api;
 mod change;
@@ -16,7 +15,6 @@ mod etcd_error;
 mod heartbeats;
 mod late_status;
 mod leader;
-mod maintenance;
 mod new_members;
 mod pages;
 mod probe;
@@ -25,10 +23,7 @@ pub(crate) mod recognition;
 mod recovery;
 mod replication;
 mod report;
-mod requests;
 mod session;
-mod shared_address;
-mod sign_in;
 mod silence;
 mod snapshot;
 mod survey;
@@ -45,22 +40,22 @@ use async_trait::async_trait;
 use leader::{LeaderDetails, Memory};
 use pages::Pages;
 use probe::{MemberStatus, NodeResponse};
+use quorate_driver_api::{Applied, Depth, Diagnosis, RestartTest, SnapshotTarget};
 use quorate_model::{
-    Answer, Kind, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step,
+    Answer, Kind, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step, Timestamp,
     TrafficReport,
 };
 use session::Session;
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, RestartTest, SnapshotTarget,
+    ConnectError, ConnectionSettings,
     common::{
         address_book::Preference,
-        backend::{Backend, State},
+        backend::{Backend, Poll, State},
         background::Background,
         cluster::Cluster,
         metrics_page,
-        observation::Poll,
     },
     http::{Connections, Http2},
 };
@@ -79,7 +74,7 @@ pub struct Etcd {
 impl Etcd {
     /// # Errors
     /// If a seed is not an address, or the certificates cannot be used.
-    pub fn new(connection: Connection) -> Result<Self, ConnectError> {
+    pub fn new(connection: ConnectionSettings) -> Result<Self, ConnectError> {
         let (http2, client) = Http2::with_http1(&connection)?;
         Ok(Self {
             api: Arc::new(Api::new(http2)),
@@ -117,7 +112,8 @@ impl Backend for Etcd {
         let until = Instant::now() + wait;
         let mut attempts = self.attempts(&url);
         loop {
-            let (url, expected) = (url.clone(), expected.clone());
+            let url = url.clone();
+            let expected = expected.clone();
             let left = until.saturating_duration_since(Instant::now());
             let response = self.probe_node(url, expected, left).await;
             attempts -= 1;
@@ -230,7 +226,7 @@ impl Backend for Etcd {
     fn complete(&self, poll: &Poll<'_, Self>, observation: &mut Observation) {
         report::complete(poll, observation);
         survey::report(&self.survey.value(), observation);
-        shared_address::mark_shared(poll, observation);
+        leader::mark_shared(poll, observation);
         observation.capabilities = self.session.capabilities();
         let note = self.session.notes();
         report::explain_denied_access(observation, &self.session.status(), note.as_ref());
@@ -283,6 +279,12 @@ impl Backend for Etcd {
 
     async fn traffic(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<TrafficReport> {
         traffic::parse(&self.read_metrics(url, wait).await?, member)
+    }
+
+    async fn log_in_at(&self, _url: &Url, _wait: Duration) {}
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        None
     }
 
     async fn check(&self) -> Vec<Diagnosis> {

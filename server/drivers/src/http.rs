@@ -1,6 +1,6 @@
 //! The HTTP client for all backends: TLS with private authorities and client certificates, limits
 //! for time and size, no redirects, no proxies, no cookies. Returns responses as [`Reply`] and
-//! failures as [`HttpError`]. Does not depend on any backend.
+//! failures as [`RequestError`]. Does not depend on any backend.
 //!
 //! A call is built, limited and sent like this:
 //!
@@ -13,7 +13,6 @@
 //! ```
 
 mod address_policy;
-mod call;
 mod connections;
 mod error;
 pub(crate) mod grpc;
@@ -25,11 +24,12 @@ mod tls;
 use std::time::Duration;
 
 use address_policy::Destination;
-pub use call::{Call, Reply, Stream};
+pub use connections::{Call, Reply, Stream};
 use connections::{ConnectionFactory, IDLE_PER_MEMBER};
 pub(crate) use connections::{Connections, IDLE_TIMEOUT, RequestKind};
-pub use error::HttpError;
+pub use error::RequestError;
 pub(crate) use handshake::read_certificate;
+use quorate_driver_api::parse_origin;
 use quorate_model::Note;
 use reqwest::{ClientBuilder, Method, redirect};
 use serde_json::Value;
@@ -37,7 +37,7 @@ pub(crate) use servers::{ServerFacts, ends_soon};
 pub use tls::TlsError;
 use url::{Host, Url};
 
-use crate::{ConnectError, Connection};
+use crate::{ConnectError, ConnectionSettings};
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -54,13 +54,13 @@ pub struct Client {
 impl Client {
     /// # Errors
     /// If the certificates cannot be used.
-    pub fn new(connection: &Connection) -> Result<Self, ConnectError> {
+    pub fn new(connection: &ConnectionSettings) -> Result<Self, ConnectError> {
         Self::with_factory(&factory(connection)?, connection)
     }
 
     fn with_factory(
         factory: &ConnectionFactory,
-        connection: &Connection,
+        connection: &ConnectionSettings,
     ) -> Result<Self, ConnectError> {
         let keep_few = |reads: ClientBuilder| reads.pool_max_idle_per_host(IDLE_PER_MEMBER);
         let (reads, changes) = connections(factory, connection, base_builder, keep_few)?;
@@ -83,7 +83,7 @@ impl Client {
     }
 
     /// A change, on a new connection: if connecting fails, the change was certainly not sent (see
-    /// [`HttpError::was_sent`]).
+    /// [`RequestError::was_sent`]).
     pub fn post(&self, url: &Url, body: &Value) -> Call {
         self.change(Method::POST, url).body(body)
     }
@@ -116,7 +116,7 @@ const UNACKNOWLEDGED: Duration = Duration::from_secs(2);
 impl Http2 {
     /// # Errors
     /// If the certificates cannot be used.
-    pub fn new(connection: &Connection) -> Result<Self, ConnectError> {
+    pub fn new(connection: &ConnectionSettings) -> Result<Self, ConnectError> {
         Self::with_factory(factory(connection)?, connection)
     }
 
@@ -124,7 +124,7 @@ impl Http2 {
     ///
     /// # Errors
     /// If the certificates cannot be used.
-    pub fn with_http1(connection: &Connection) -> Result<(Self, Client), ConnectError> {
+    pub fn with_http1(connection: &ConnectionSettings) -> Result<(Self, Client), ConnectError> {
         let factory = factory(connection)?;
         let client = Client::with_factory(&factory, connection)?;
         Ok((Self::with_factory(factory, connection)?, client))
@@ -132,7 +132,7 @@ impl Http2 {
 
     fn with_factory(
         factory: ConnectionFactory,
-        connection: &Connection,
+        connection: &ConnectionSettings,
     ) -> Result<Self, ConnectError> {
         let base = || base_builder().http2_prior_knowledge();
         let (reads, changes) = connections(&factory.for_http2(), connection, base, |reads| {
@@ -144,7 +144,7 @@ impl Http2 {
     }
 }
 
-fn factory(connection: &Connection) -> Result<ConnectionFactory, ConnectError> {
+fn factory(connection: &ConnectionSettings) -> Result<ConnectionFactory, ConnectError> {
     ConnectionFactory::new(connection).map_err(|source| ConnectError::Certificates {
         cluster: connection.name.clone(),
         source,
@@ -155,7 +155,7 @@ fn factory(connection: &Connection) -> Result<ConnectionFactory, ConnectError> {
 /// adds those of the former.
 fn connections(
     factory: &ConnectionFactory,
-    connection: &Connection,
+    connection: &ConnectionSettings,
     base: fn() -> ClientBuilder,
     reads: fn(ClientBuilder) -> ClientBuilder,
 ) -> Result<(Connections, Connections), ConnectError> {
@@ -175,18 +175,9 @@ fn connections(
 /// # Errors
 /// For anything else, including an address with credentials.
 pub fn origin(text: &str) -> Result<Url, ConnectError> {
-    let wrong = || ConnectError::Seed {
+    parse_origin(text).ok_or_else(|| ConnectError::Seed {
         seed: without_credentials(text),
-    };
-    let url = Url::parse(text.trim()).map_err(|_| wrong())?;
-    let plain = matches!(url.scheme(), "http" | "https")
-        && url.host().is_some()
-        && url.username().is_empty()
-        && url.password().is_none()
-        && url.path() == "/"
-        && url.query().is_none()
-        && url.fragment().is_none();
-    if plain { Ok(url) } else { Err(wrong()) }
+    })
 }
 
 /// An API or Raft address as a URL. Of several, separated by commas, the first counts.

@@ -14,22 +14,18 @@ mod identity;
 mod join;
 mod leader;
 mod login;
-mod missing_evidence;
 mod permissions;
 mod probe;
 pub(crate) mod recognition;
 mod recovery;
 mod rejection;
 mod relayed;
-mod removals;
 mod replication;
 mod replies;
 mod report;
 mod restore;
 mod seal;
-mod token_end;
 mod traffic;
-mod unexpected;
 
 use std::time::{Duration, Instant};
 
@@ -37,10 +33,11 @@ use addresses::ReportedAddresses;
 use async_trait::async_trait;
 use forwarding::Forwarding;
 use leader::LeaderDetails;
-use login::TokenSource;
+use login::session::TokenSource;
 pub use login::{TokenLogin, TokenLoginMethod};
 use permissions::Permissions;
-use probe::{NodeClient, NodeResponse, ServerStatus};
+use probe::{NodeClient, NodeResponse, Responder, ServerStatus};
+use quorate_driver_api::{Applied, Depth, Diagnosis, RestartTest, SnapshotTarget};
 use quorate_model::{
     Answer, Kind, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step, Timestamp,
     TrafficReport,
@@ -50,15 +47,14 @@ use relayed::{Heartbeat, LastReport};
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, RestartTest, SnapshotTarget,
+    ConnectError, ConnectionSettings,
     common::{
         address_book::Preference,
-        backend::{Backend, State},
+        backend::{Backend, Poll, State},
         background::Background,
         cluster::Cluster,
-        observation::Poll,
     },
-    http::{Client, Connections, HttpError},
+    http::{Client, Connections, RequestError},
 };
 
 /// A connection to one OpenBao or Vault cluster.
@@ -70,7 +66,7 @@ pub struct Openbao {
     ca_pem: Option<Vec<u8>>,
     tls_server_name: Option<String>,
     read_only: bool,
-    token_extension: token_end::Extension,
+    token_extension: permissions::Extension,
     seal_test: Background<Option<Note>>,
     cluster: Cluster<Memory>,
 }
@@ -86,7 +82,7 @@ pub(crate) struct Memory {
     permissions: Option<Permissions>,
     permissions_at: Option<Instant>,
     /// Why the permissions could not be read, or not all of them.
-    permissions_error: Option<HttpError>,
+    permissions_error: Option<RequestError>,
     rejections: Rejections,
     /// The number of logins before the last complete poll.
     logins: u64,
@@ -117,7 +113,7 @@ impl Memory {
 impl Openbao {
     /// # Errors
     /// If a seed is not an address, or the certificates cannot be used.
-    pub fn new(connection: Connection) -> Result<Self, ConnectError> {
+    pub fn new(connection: ConnectionSettings) -> Result<Self, ConnectError> {
         let client = Client::new(&connection)?;
         Ok(Self {
             token: TokenSource::new(&connection, &client),
@@ -128,7 +124,7 @@ impl Openbao {
             ca_pem: connection.ca_pem,
             tls_server_name: connection.tls_server_name,
             read_only: connection.read_only,
-            token_extension: token_end::Extension::new(!connection.read_only),
+            token_extension: permissions::Extension::new(!connection.read_only),
             seal_test: Background::default(),
         })
     }
@@ -174,7 +170,12 @@ impl Backend for Openbao {
         let mut attempt = 1;
         loop {
             let node = self.node(&url, wait);
-            let response = probe::probe_node(node, expected.clone(), only_itself).await;
+            let responder = if only_itself {
+                Responder::OnlyNode
+            } else {
+                Responder::NodeOrLeader
+            };
+            let response = probe::probe_node(node, expected.clone(), responder).await;
             if only_itself && response.own_servers().is_some() && !response.claims_leadership() {
                 self.cluster.state().memory.forwarding.forget(&url);
             }
@@ -324,6 +325,10 @@ impl Backend for Openbao {
 
     async fn traffic(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<TrafficReport> {
         self.read_traffic(member, url, wait).await
+    }
+
+    fn still_valid(last: &Self::LeaderDetails) -> Self::LeaderDetails {
+        last.clone()
     }
 
     async fn check(&self) -> Vec<Diagnosis> {

@@ -7,18 +7,13 @@
 //! unknown results as unknown.
 
 mod answers;
-mod capability;
 mod change;
 mod check;
 mod events;
-mod frame;
 mod identity;
 mod integrity;
 mod membership_status;
 mod memory;
-mod notes;
-mod oidc;
-mod outcome;
 mod probe;
 pub(crate) mod recognition;
 mod report;
@@ -36,23 +31,24 @@ use events::ControllerEvents;
 use membership_status::current_members;
 use memory::Memory;
 use probe::{ControllerClient, ControllerStatus, NodeResponse};
-use quorate_model::{Kind, MemberId, Membership, Observation, SelfReport, Step};
+use quorate_driver_api::{Applied, Depth, Diagnosis, RestartTest, SnapshotTarget, following};
+use quorate_model::{
+    Kind, MemberId, Membership, NodeProbe, Observation, SelfReport, Step, Timestamp, TrafficReport,
+};
 use sessions::Sessions;
 use sign_in::Credentials;
 use tokio::sync::watch;
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Diagnosis, SnapshotTarget,
+    ConnectError, ConnectionSettings,
     common::{
         address_book::Preference,
-        backend::{Backend, State},
+        backend::{Backend, Poll, State},
         cluster::Cluster,
         events::Followers,
         notes::quote_member_errors,
-        observation::Poll,
         polling,
-        replication::following,
     },
     http::{Client, Connections},
 };
@@ -71,7 +67,7 @@ pub struct Openziti {
 impl Openziti {
     /// # Errors
     /// If a seed is not an address, or the certificates cannot be used.
-    pub fn new(connection: Connection) -> Result<Self, ConnectError> {
+    pub fn new(connection: ConnectionSettings) -> Result<Self, ConnectError> {
         let client = Client::new(&connection)?;
         let cluster = Cluster::new(&connection, Preference::Reported, Memory::default())?;
         let credentials = match (connection.login, &connection.client_pem) {
@@ -98,6 +94,7 @@ impl Backend for Openziti {
 
     const NODE: &'static str = "controller";
     const CLUSTER: &'static str = "network";
+    const HAS_PULSE: bool = false;
 
     fn kind(&self) -> Kind {
         Kind::Openziti
@@ -173,8 +170,8 @@ impl Backend for Openziti {
 
     fn complete(&self, poll: &Poll<'_, Self>, observation: &mut Observation) {
         observation.progress = report::progress(poll);
-        observation.capabilities = capability::capabilities(poll.leader);
-        notes::complete(poll, &mut observation.notes);
+        observation.capabilities = report::capabilities(poll.leader);
+        report::complete_notes(poll, &mut observation.notes);
         quote_member_errors(observation);
         let answering = observation.nodes.iter();
         let answering = answering.filter(|node| node.answered() && node.asked.is_some());
@@ -193,6 +190,56 @@ impl Backend for Openziti {
     ) -> Vec<MemberId> {
         tokio::time::sleep(LEADER_LOST_AFTER.min(deadline)).await;
         following(&polling::poll(self, self.cluster.status_timeout * 2).await)
+    }
+
+    async fn test_restart(&self, _test: RestartTest) -> bool {
+        false
+    }
+
+    async fn process_start(
+        &self,
+        _member: &MemberId,
+        _url: &Url,
+        _wait: Duration,
+    ) -> Option<String> {
+        None
+    }
+
+    async fn traffic(
+        &self,
+        _member: &MemberId,
+        _url: &Url,
+        _wait: Duration,
+    ) -> Option<TrafficReport> {
+        None
+    }
+
+    async fn inspect(&self, _url: &Url, _wait: Duration) -> Option<NodeProbe> {
+        None
+    }
+
+    async fn log_in_at(&self, _url: &Url, _wait: Duration) {}
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        None
+    }
+
+    fn forget(&self) {}
+
+    fn still_valid(_last: &()) {}
+
+    async fn pulse(&self, last: &NodeResponse, _wait: Duration) -> NodeResponse {
+        last.clone()
+    }
+
+    async fn renew_details(
+        &self,
+        _leader: &Url,
+        _last: &(),
+        _depth: Depth,
+        _wait: Duration,
+    ) -> Option<()> {
+        Some(())
     }
 
     async fn check(&self) -> Vec<Diagnosis> {

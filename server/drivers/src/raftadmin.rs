@@ -8,50 +8,51 @@
 //! `ApplyLog` and `Shutdown` to everyone; this driver does not even define them.
 
 mod answers;
-mod capability;
 mod change;
 mod check;
 mod error_codes;
 mod grpc;
 mod member_address;
 mod messages;
-mod operation;
 mod poll_result;
 mod poll_state;
 mod probe;
 pub(crate) mod recognition;
-mod replication;
 
 use std::{
     collections::BTreeMap,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
     time::{Duration, Instant},
 };
 
 use async_trait::async_trait;
-use futures::future::join_all;
 use member_address::AddressRule;
 use poll_state::PollState;
-use probe::{NodeResponse, probe_node};
-use quorate_domain::health::Lineage;
-use quorate_model::{Kind, MemberId, Observation, PortState, Step};
+use probe::{NodeResponse, probe_node, stats};
+use quorate_domain::groups::GroupTable;
+use quorate_driver_api::{
+    Applied, Depth, Diagnosis, Driver, PollContext, RestartTest, SnapshotTarget,
+};
+use quorate_model::{MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport};
+use tokio::sync::watch;
 use url::Url;
 
 use crate::{
-    Applied, ConnectError, Connection, Depth, Diagnosis, Driver, SnapshotTarget,
+    ConnectError, ConnectionSettings,
     common::{
         adaptive_timeout::AdaptiveTimeout,
-        history::former_urls,
+        lineage::former_urls,
         notes::{DifferingViews, client_certificate},
+        polling::poll_nodes,
+        recovery::complete_probe,
+        replication::storing,
     },
-    discovery::MemberAddresses,
     http::{Http2, origin},
 };
 
 /// A connection to one cluster.
 pub struct Raftadmin {
     clients: Http2,
-    seeds: Vec<String>,
     status_timeout: Duration,
     change_timeout: Duration,
     state: Mutex<PollState>,
@@ -61,7 +62,7 @@ pub struct Raftadmin {
 impl Raftadmin {
     /// # Errors
     /// If a seed is not an address, or the certificates cannot be used.
-    pub fn new(connection: Connection) -> Result<Self, ConnectError> {
+    pub fn new(connection: ConnectionSettings) -> Result<Self, ConnectError> {
         let clients = Http2::new(&connection)?;
         let seeds: Vec<Url> = connection
             .seeds
@@ -91,7 +92,7 @@ impl Raftadmin {
                 former_voters: Vec::new(),
                 differing: DifferingViews::default(),
             }),
-            seeds: connection.seeds,
+
             timeouts: AdaptiveTimeout::default(),
         })
     }
@@ -101,22 +102,32 @@ impl Raftadmin {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The API address of a member follows from its Raft address, so saved ones are not needed.
+    fn update_from(&self, context: &PollContext) {
+        let mut state = self.state();
+        if let Some(seeds) = context
+            .seeds
+            .as_ref()
+            .filter(|seeds| **seeds != state.seeds)
+        {
+            state.address_rule.set_seeds(seeds);
+            state.seeds.clone_from(seeds);
+        }
+        if let Some(fallback) = &context.fallback {
+            state.set_fallback_addresses(fallback);
+        }
+        state.former_voters = former_urls(&context.lineage);
+    }
+
     /// Polls all known members, then once more those that the responses name.
     async fn poll_members(&self, depth: Depth, deadline: Duration) -> Observation {
         let until = Instant::now() + deadline;
-        let mut responses: Vec<NodeResponse> = Vec::new();
-        for _ in 0..2 {
-            let mut targets = self.state().targets();
-            targets.retain(|(url, _)| responses.iter().all(|response| response.url != *url));
-            if targets.is_empty() {
-                break;
-            }
-            let asking = targets
-                .into_iter()
-                .map(|(url, expected)| self.probe(url, expected, depth, until));
-            responses.extend(join_all(asking).await);
-            self.state().learn(&responses);
-        }
+        let responses = poll_nodes(
+            || self.state().targets(),
+            |url, expected| self.probe(url, expected, depth, until),
+            |responses| self.state().learn(responses),
+        )
+        .await;
         let mut observation = poll_result::build_observation(&mut self.state(), &responses);
         let notes = &mut observation.notes;
         notes.extend(client_certificate(&self.clients.reads));
@@ -146,30 +157,8 @@ impl Raftadmin {
 
 #[async_trait]
 impl Driver for Raftadmin {
-    fn kind(&self) -> Kind {
-        Kind::Raftadmin
-    }
-
-    fn seeds(&self) -> Vec<String> {
-        self.seeds.clone()
-    }
-
-    fn set_seeds(&self, seeds: &[Url]) {
-        let mut state = self.state();
-        state.address_rule.set_seeds(seeds);
-        state.seeds = seeds.to_vec();
-    }
-
-    /// The API address of a member follows from its Raft address, so saved ones are not needed.
-    fn recall(&self, history: &Lineage, _addresses: &MemberAddresses) {
-        self.state().former_voters = former_urls(history);
-    }
-
-    fn set_fallback_addresses(&self, addresses: &[Url]) {
-        self.state().set_fallback_addresses(addresses);
-    }
-
-    async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
+    async fn poll(&self, depth: Depth, context: &PollContext, deadline: Duration) -> Observation {
+        self.update_from(context);
         self.poll_members(depth, deadline).await
     }
 
@@ -193,7 +182,67 @@ impl Driver for Raftadmin {
         self.clients.reads.port_state(address, deadline).await
     }
 
-    async fn diagnose(&self) -> Vec<Diagnosis> {
+    async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe {
+        complete_probe(self, api_address, None, deadline).await
+    }
+
+    async fn test_restart(&self, _test: RestartTest) -> bool {
+        false
+    }
+
+    async fn instance(&self, _member: &MemberId, _deadline: Duration) -> Option<String> {
+        None
+    }
+
+    async fn traffic(&self, _deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
+        Vec::new()
+    }
+
+    async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        None
+    }
+
+    fn cluster_id(&self) -> Option<String> {
+        None
+    }
+
+    fn pushes(&self) -> Option<watch::Receiver<u64>> {
+        None
+    }
+
+    fn groups(&self) -> Option<Arc<RwLock<GroupTable>>> {
+        None
+    }
+
+    fn group(&self, _group: &str) -> Option<Arc<dyn Driver>> {
+        None
+    }
+
+    async fn diagnose(&self, context: &PollContext) -> Vec<Diagnosis> {
+        self.update_from(context);
         self.check().await
+    }
+}
+
+impl Raftadmin {
+    /// The members of `wanted` that heard from their leader after this call began, and have stored what
+    /// it had committed then.
+    async fn confirm_replication(&self, wanted: &[MemberId], deadline: Duration) -> Vec<MemberId> {
+        let began = Instant::now();
+        let observation = self
+            .poll_members(Depth::Complete, self.status_timeout * 2)
+            .await;
+        let last_index_at = move |_, url| self.last_index_after_contact(url, began);
+        storing(&observation, wanted, began + deadline, last_index_at).await
+    }
+
+    /// `None` unless the node at `url` has heard from its leader after `began`.
+    async fn last_index_after_contact(&self, url: Url, began: Instant) -> Option<u64> {
+        let passed = began.elapsed().as_millis();
+        let stats = stats(&self.clients.reads, &url, self.status_timeout).await;
+        let stats = stats.ok()?;
+        (u128::from(stats.last_contact_ms?) < passed).then_some(stats.last_index)
     }
 }

@@ -1,18 +1,26 @@
 //! Finds out which backend runs at an address, or why none responds there. Has no access to tokens and
 //! passwords, so an unknown server cannot receive one. Changes nothing.
 
-mod certificate;
+use std::{
+    net::{IpAddr, SocketAddr},
+    time::Duration,
+};
 
-use std::{net::SocketAddr, time::Duration};
-
-pub use certificate::ServerCertificate;
-pub(crate) use certificate::names_unless_valid_for;
 use quorate_model::{Kind, Secret};
+use rustls::{
+    client::verify_server_name,
+    pki_types::{CertificateDer, ServerName},
+    server::ParsedCertificate,
+};
+use tokio::{net::TcpStream, time::timeout};
 use url::Url;
+use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
 use crate::{
-    ConnectError, Connection, Lookups, agent, etcd,
-    http::{Client, Http2, HttpError, Reply, address_of},
+    ConnectError, ConnectionSettings, Lookups, agent,
+    common::wire_text::one_line,
+    etcd,
+    http::{Client, Http2, Reply, RequestError, address_of, read_certificate},
     openbao, openziti, raftadmin,
 };
 
@@ -89,7 +97,7 @@ pub enum RecognitionFailure {
         kind: Kind,
         api: Option<Url>,
     },
-    Http(HttpError),
+    Http(RequestError),
     /// It belongs to a backend, but is not a member's API. The reason ends a sentence.
     WrongAddress(String),
     /// Something else responds.
@@ -99,7 +107,7 @@ pub enum RecognitionFailure {
 /// Why one backend is not at an address.
 #[derive(Debug)]
 pub(crate) enum Miss {
-    Http(HttpError),
+    Http(RequestError),
     EtcdPeerPort,
     WrongAddress(String),
     OtherProgram,
@@ -111,8 +119,8 @@ impl Miss {
     }
 }
 
-impl From<HttpError> for Miss {
-    fn from(why: HttpError) -> Self {
+impl From<RequestError> for Miss {
+    fn from(why: RequestError) -> Self {
         Self::Http(why)
     }
 }
@@ -132,8 +140,8 @@ pub async fn recognize(
     }
 }
 
-fn connection(url: &Url, transport: &Transport) -> Connection {
-    Connection {
+fn connection(url: &Url, transport: &Transport) -> ConnectionSettings {
+    ConnectionSettings {
         ca_pem: transport.ca_pem.clone(),
         tls_server_name: transport.tls_server_name.clone(),
         client_pem: transport.client_pem.clone(),
@@ -143,7 +151,7 @@ fn connection(url: &Url, transport: &Transport) -> Connection {
         },
         status_timeout: WAIT,
         // Only etcd's test creates a driver.
-        ..Connection::new("the new cluster", Kind::Etcd, vec![address_of(url)])
+        ..ConnectionSettings::new("the new cluster", Kind::Etcd, vec![address_of(url)])
     }
 }
 
@@ -152,7 +160,8 @@ async fn ask_all(
     transport: &Transport,
 ) -> Result<Result<RecognizedBackend, Vec<Miss>>, ConnectError> {
     let connection = connection(url, transport);
-    let (client, http2) = (Client::new(&connection)?, Http2::new(&connection)?);
+    let client = Client::new(&connection)?;
+    let http2 = Http2::new(&connection)?;
     let etcd = etcd::Etcd::new(connection)?;
     let results = tokio::join!(
         openbao::recognition::recognize(&client, url),
@@ -171,7 +180,7 @@ async fn ask_all(
     Ok(Err(misses))
 }
 
-fn errors(misses: &[Miss]) -> impl Iterator<Item = &HttpError> {
+fn errors(misses: &[Miss]) -> impl Iterator<Item = &RequestError> {
     misses.iter().filter_map(|miss| match miss {
         Miss::Http(why) => Some(why),
         Miss::EtcdPeerPort | Miss::OtherProgram | Miss::WrongAddress(_) => None,
@@ -195,26 +204,34 @@ async fn explain(url: &Url, transport: &Transport, misses: &[Miss]) -> Recogniti
     }
     for why in errors(misses) {
         return match why {
-            HttpError::Refused | HttpError::NameNotFound | HttpError::ConnectTimedOut(_) => {
-                Failure::Http(why.clone())
+            RequestError::Refused
+            | RequestError::NameNotFound
+            | RequestError::ConnectTimedOut(_) => Failure::Http(why.clone()),
+            RequestError::Untrusted(reason) if reason == RequestError::UNKNOWN_AUTHORITY => {
+                Failure::UnknownAuthority(read(url).await)
             }
-            HttpError::Untrusted(reason) if reason == HttpError::UNKNOWN_AUTHORITY => {
-                Failure::UnknownAuthority(certificate::read(url).await)
+            RequestError::Untrusted(reason)
+                if reason.starts_with(RequestError::OTHER_HOST_NAME) =>
+            {
+                Failure::WrongHostName(read(url).await)
             }
-            HttpError::Untrusted(reason) if reason.starts_with(HttpError::OTHER_HOST_NAME) => {
-                Failure::WrongHostName(certificate::read(url).await)
-            }
-            HttpError::Untrusted(_) => Failure::Http(why.clone()),
-            HttpError::Handshake(alert) if is_about_client_certificate(alert) => {
-                let likely = likely_kind(url, &certificate::read(url).await);
+            RequestError::Untrusted(_) => Failure::Http(why.clone()),
+            RequestError::Handshake(alert) if is_about_client_certificate(alert) => {
+                let likely = likely_kind(url, &read(url).await);
                 Failure::ClientCertificate { likely }
             }
-            HttpError::NeedsTls | HttpError::NotTls => Failure::WrongScheme(with_other_scheme(url)),
+            RequestError::NeedsTls | RequestError::NotTls => {
+                Failure::WrongScheme(with_other_scheme(url))
+            }
             _ => continue,
         };
     }
-    let is_http =
-        |why: &HttpError| matches!(why, HttpError::Status { .. } | HttpError::Denied { .. });
+    let is_http = |why: &RequestError| {
+        matches!(
+            why,
+            RequestError::Status { .. } | RequestError::Denied { .. }
+        )
+    };
     let has_responded = errors(misses).any(is_http) || errors(misses).count() < misses.len();
     if !has_responded {
         let other = with_other_scheme(url);
@@ -228,8 +245,8 @@ async fn explain(url: &Url, transport: &Transport, misses: &[Miss]) -> Recogniti
         }
     }
     let cause = errors(misses).find(|why| match why {
-        HttpError::Redirected(_) | HttpError::Status { status: 500.., .. } => true,
-        HttpError::Handshake(_) | HttpError::TimedOut(_) | HttpError::Unreachable(_) => {
+        RequestError::Redirected(_) | RequestError::Status { status: 500.., .. } => true,
+        RequestError::Handshake(_) | RequestError::TimedOut(_) | RequestError::Unreachable(_) => {
             !has_responded
         }
         _ => false,
@@ -253,8 +270,8 @@ async fn is_served(url: &Url, transport: &Transport) -> bool {
     match ask_all(url, transport).await {
         Ok(Ok(_)) => true,
         Ok(Err(misses)) => errors(&misses).any(|why| match why {
-            HttpError::Untrusted(_) => true,
-            HttpError::Handshake(alert) => is_about_client_certificate(alert),
+            RequestError::Untrusted(_) => true,
+            RequestError::Handshake(alert) => is_about_client_certificate(alert),
             _ => false,
         }),
         Err(_) => false,
@@ -300,6 +317,60 @@ pub(crate) fn at_path(url: &Url, path: &str) -> Url {
     let mut changed = url.clone();
     changed.set_path(path);
     changed
+}
+
+/// A message has no room for more.
+const MOST_NAMES: usize = 10;
+const MOST_CHARACTERS: usize = 120;
+
+/// Empty if the server showed none.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ServerCertificate {
+    pub issuer: Option<String>,
+    /// DNS names and IP addresses.
+    pub host_names: Vec<String>,
+}
+
+async fn read(url: &Url) -> ServerCertificate {
+    let read = async {
+        let host = url.host_str()?.trim_matches(['[', ']']);
+        let stream = TcpStream::connect((host, url.port_or_known_default()?)).await;
+        parse(&read_certificate(stream.ok()?, host, "http/1.1").await?)
+    };
+    timeout(WAIT, read).await.ok().flatten().unwrap_or_default()
+}
+
+/// The names in a certificate that is not valid for the host of `url`.
+pub(crate) fn names_unless_valid_for(der: &[u8], url: &Url) -> Option<Vec<String>> {
+    let host = ServerName::try_from(url.host_str()?.trim_matches(['[', ']'])).ok()?;
+    let certificate = CertificateDer::from(der);
+    verify_server_name(&ParsedCertificate::try_from(&certificate).ok()?, &host).err()?;
+    Some(parse(der)?.host_names)
+}
+
+fn parse(der: &[u8]) -> Option<ServerCertificate> {
+    let (_, certificate) = X509Certificate::from_der(der).ok()?;
+    let extension = certificate.subject_alternative_name().ok().flatten();
+    let names = extension
+        .iter()
+        .flat_map(|extension| &extension.value.general_names);
+    let host_names = names.filter_map(host_name).take(MOST_NAMES).collect();
+    Some(ServerCertificate {
+        issuer: Some(one_line(&certificate.issuer().to_string(), MOST_CHARACTERS)),
+        host_names,
+    })
+}
+
+fn host_name(name: &GeneralName<'_>) -> Option<String> {
+    match name {
+        GeneralName::DNSName(name) => Some(one_line(name, MOST_CHARACTERS)),
+        GeneralName::IPAddress(bytes) => {
+            let v4 = <[u8; 4]>::try_from(*bytes).map(IpAddr::from);
+            let address = v4.or_else(|_| <[u8; 16]>::try_from(*bytes).map(IpAddr::from));
+            address.ok().map(|address| address.to_string())
+        }
+        _ => None,
+    }
 }
 
 #[cfg(test)]

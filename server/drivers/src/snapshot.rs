@@ -248,20 +248,20 @@ struct Meta {
     #[serde(default)]
     configuration_index: u64,
     #[serde(default)]
-    configuration: Configuration,
+    configuration: SnapshotConfiguration,
     size: u64,
 }
 
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Configuration {
+struct SnapshotConfiguration {
     #[serde(default)]
-    servers: Vec<Server>,
+    servers: Vec<SnapshotServer>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Server {
+struct SnapshotServer {
     /// 0 for a voter, 1 for a non-voter.
     suffrage: u8,
     #[serde(rename = "ID")]

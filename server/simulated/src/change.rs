@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use quorate_drivers::{Applied, Exchange, Receipt, SnapshotReceipt, SnapshotTarget};
+use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotReceipt, SnapshotTarget};
 use quorate_model::{Action, MemberId, NodeState, RecoveryOperation, Role, Step};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use tokio::time::Instant;
 
 use crate::{
-    Cluster, Fault,
+    Fault, SimulatedCluster,
     node::Running,
     poll::probe,
     raft::{Pending, World},
@@ -24,7 +24,11 @@ struct Refusal {
     text: String,
 }
 
-pub(super) async fn apply(cluster: &Cluster, step: &Step, target: &SnapshotTarget) -> Applied {
+pub(super) async fn apply(
+    cluster: &SimulatedCluster,
+    step: &Step,
+    target: &SnapshotTarget,
+) -> Applied {
     let (fault, wait) = {
         let mut world = cluster.lock();
         world.sent.push(step.clone());
@@ -54,31 +58,32 @@ pub(super) async fn apply(cluster: &Cluster, step: &Step, target: &SnapshotTarge
             lost("no complete response in time")
         }
         Some(Fault::LoseAnswer) => {
-            let _ = cluster.with(|world| accept(world, step, false));
+            let _ = cluster.with(|world| accept(world, step, None));
             tokio::time::sleep(wait).await;
             lost("the connection was closed before the response was complete")
         }
-        fault => {
-            let forget = matches!(fault, Some(Fault::Forget));
-            match cluster.with(|world| accept(world, step, forget)) {
-                Err(Refusal { code, text }) => refused(sent, code.to_owned(), text),
-                Ok(deferred) => match &step.action {
-                    Action::Snapshot => {
-                        let leader = cluster.lock().leader();
-                        snapshot(cluster, leader, sent, target).await
-                    }
-                    Action::Recover {
-                        operation: RecoveryOperation::Save { member, .. },
-                    } => snapshot(cluster, Some(member.clone()), sent, target).await,
-                    action => accepted(sent, new_member(cluster, action), deferred, None),
-                },
-            }
-        }
+        fault => match cluster.with(|world| accept(world, step, fault.as_ref())) {
+            Err(Refusal { code, text }) => refused(sent, code.to_owned(), text),
+            Ok(deferred) => match &step.action {
+                Action::Snapshot => {
+                    let leader = cluster.lock().leader();
+                    snapshot(cluster, leader, sent, target).await
+                }
+                Action::Recover {
+                    operation: RecoveryOperation::Save { member, .. },
+                } => snapshot(cluster, Some(member.clone()), sent, target).await,
+                action => Applied::Accepted(Receipt {
+                    member: new_member(cluster, action),
+                    deferred,
+                    ..receipt_of(sent)
+                }),
+            },
+        },
     }
 }
 
 /// Accepts the step if the backend would. Returns whether it is applied later.
-fn accept(world: &mut World, step: &Step, forget: bool) -> Result<bool, Refusal> {
+fn accept(world: &mut World, step: &Step, fault: Option<&Fault>) -> Result<bool, Refusal> {
     if step.action == Action::Snapshot {
         return Ok(false);
     }
@@ -92,6 +97,7 @@ fn accept(world: &mut World, step: &Step, forget: bool) -> Result<bool, Refusal>
         return Err(refusal("revision-moved", "the membership has changed"));
     }
     possible(world, &step.action)?;
+    let forget = fault == Some(&Fault::Forget);
     if !forget && world.apply_after == Duration::ZERO {
         world.change_membership(&step.action);
         return Ok(false);
@@ -119,7 +125,7 @@ fn recover(world: &mut World, operation: &RecoveryOperation) -> Result<(), Refus
     };
     if addresses
         .iter()
-        .any(|it| probe(world, it).state == NodeState::Running)
+        .any(|address| probe(world, address).state == NodeState::Running)
     {
         Ok(())
     } else {
@@ -170,7 +176,7 @@ fn possible(world: &World, action: &Action) -> Result<(), Refusal> {
     }
 }
 
-fn new_member(cluster: &Cluster, action: &Action) -> Option<MemberId> {
+fn new_member(cluster: &SimulatedCluster, action: &Action) -> Option<MemberId> {
     let Action::AddLearner { address, .. } = action else {
         return None;
     };
@@ -183,7 +189,7 @@ fn new_member(cluster: &Cluster, action: &Action) -> Option<MemberId> {
 }
 
 async fn snapshot(
-    cluster: &Cluster,
+    cluster: &SimulatedCluster,
     member: Option<MemberId>,
     sent: Value,
     target: &SnapshotTarget,
@@ -211,26 +217,20 @@ async fn snapshot(
         member: member.map(|id| id.0),
         ..SnapshotReceipt::default()
     };
-    accepted(sent, None, false, Some(Box::new(receipt)))
+    Applied::Accepted(Receipt {
+        snapshot: Some(Box::new(receipt)),
+        ..receipt_of(sent)
+    })
 }
 
-fn accepted(
-    sent: Value,
-    member: Option<MemberId>,
-    deferred: bool,
-    snapshot: Option<Box<SnapshotReceipt>>,
-) -> Applied {
-    let exchange = Exchange {
-        sent,
-        received: json!({ "ok": true }),
-    };
-    Applied::Accepted(Receipt {
-        exchange,
-        snapshot,
-        member,
-        deferred,
-        note: None,
-    })
+fn receipt_of(sent: Value) -> Receipt {
+    Receipt {
+        exchange: Exchange {
+            sent,
+            received: json!({ "ok": true }),
+        },
+        ..Receipt::default()
+    }
 }
 
 fn refused(sent: Value, code: String, text: String) -> Applied {

@@ -1,7 +1,7 @@
 //! A simulated Raft cluster in memory with scripted faults, for tests and load. Never for real
 //! data. It is a driver like those in `quorate-drivers`, for clusters of `kind = "simulated"`.
 //!
-//! [`Cluster`] kills, freezes and isolates members and makes them lie; [`Cluster::driver`] returns
+//! [`SimulatedCluster`] kills, freezes and isolates members and makes them lie; [`SimulatedCluster::driver`] returns
 //! what Quorate uses. Time comes from tokio, so tests can pause the clock. Elections work as in
 //! Raft: a leader without a majority steps down after an election timeout, voters that reach each
 //! other elect the most advanced of them after another one, and isolated members continue to name
@@ -16,15 +16,18 @@ mod seeds;
 mod traffic;
 
 use std::{
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock},
     time::Duration,
 };
 
 use async_trait::async_trait;
 use node::{Node, Running};
-use quorate_drivers::{Applied, Connection, Depth, Diagnosis, Driver, SnapshotTarget, following};
+use quorate_domain::groups::GroupTable;
+use quorate_driver_api::{
+    Applied, Depth, Diagnosis, Driver, PollContext, RestartTest, SnapshotTarget, following,
+};
 use quorate_model::{
-    Kind, MemberId, NodeProbe, NodeState, Observation, PortState, Role, Step, TrafficReport,
+    MemberId, NodeProbe, NodeState, Observation, PortState, Role, Step, Timestamp, TrafficReport,
 };
 use raft::World;
 use tokio::sync::watch;
@@ -42,18 +45,18 @@ pub enum Fault {
     Forget,
     /// The response is delayed by this time.
     Slow(Duration),
-    /// The response arrives after a call of [`Cluster::carry_out`].
+    /// The response arrives after a call of [`SimulatedCluster::carry_out`].
     Held,
 }
 
 /// A handle to a simulated cluster. Clones refer to the same cluster.
 #[derive(Clone)]
-pub struct Cluster {
+pub struct SimulatedCluster {
     world: Arc<Mutex<World>>,
     pushed: Arc<watch::Sender<u64>>,
 }
 
-impl Cluster {
+impl SimulatedCluster {
     /// Voters `n1`…, then learners, at `10.0.0.1:7000`…; `n1` leads in term 1.
     #[must_use]
     pub fn healthy(voters: usize, learners: usize) -> Self {
@@ -79,8 +82,15 @@ impl Cluster {
     /// The driver for this cluster.
     #[must_use]
     pub fn driver(&self) -> Arc<dyn Driver> {
+        self.driver_with(DriverHooks::default())
+    }
+
+    /// A driver whose results a test changes.
+    #[must_use]
+    pub fn driver_with(&self, hooks: DriverHooks) -> Arc<dyn Driver> {
         Arc::new(Simulated {
             cluster: self.clone(),
+            hooks,
         })
     }
 
@@ -282,29 +292,34 @@ impl Cluster {
     }
 }
 
+/// Receives the input of a call, and may change its result.
+type Hook<Input, Output> = Box<dyn Fn(&Input, &mut Output) + Send + Sync>;
+
+/// Changes the results of a driver, for what the simulation itself cannot show.
+pub struct DriverHooks {
+    pub after_poll: Hook<PollContext, Observation>,
+    pub after_apply: Hook<SnapshotTarget, Applied>,
+    /// Also decides whether the address accepts connections.
+    pub after_probe: Hook<str, NodeProbe>,
+}
+
+impl Default for DriverHooks {
+    fn default() -> Self {
+        Self {
+            after_poll: Box::new(|_, _| {}),
+            after_apply: Box::new(|_, _| {}),
+            after_probe: Box::new(|_, _| {}),
+        }
+    }
+}
+
 struct Simulated {
-    cluster: Cluster,
+    cluster: SimulatedCluster,
+    hooks: DriverHooks,
 }
 
-/// Creates the cluster that the connection's seeds describe, and its driver.
-#[must_use]
-pub fn connect(connection: &Connection) -> Arc<dyn Driver> {
-    let cluster = seeds::cluster(&connection.seeds);
-    cluster.status_timeout(connection.status_timeout);
-    cluster.write_steadily(20);
-    for (id, _) in cluster.members() {
-        cluster.read_steadily(&id, 40);
-    }
-    cluster.driver()
-}
-
-#[async_trait]
-impl Driver for Simulated {
-    fn kind(&self) -> Kind {
-        Kind::Simulated
-    }
-
-    async fn poll(&self, _depth: Depth, deadline: Duration) -> Observation {
+impl Simulated {
+    async fn observe(&self, deadline: Duration) -> Observation {
         let wait = {
             let mut world = self.cluster.lock();
             world.polls += 1;
@@ -319,8 +334,37 @@ impl Driver for Simulated {
         poll::build_observation(&world)
     }
 
+    fn node_at(&self, address: &str) -> NodeProbe {
+        let mut probe = poll::probe(&self.cluster.lock(), address);
+        (self.hooks.after_probe)(address, &mut probe);
+        probe
+    }
+}
+
+/// Creates the cluster that `seeds` describe, and its driver.
+#[must_use]
+pub fn connect(seeds: &[String], status_timeout: Duration) -> Arc<dyn Driver> {
+    let cluster = seeds::cluster(seeds);
+    cluster.status_timeout(status_timeout);
+    cluster.write_steadily(20);
+    for (id, _) in cluster.members() {
+        cluster.read_steadily(&id, 40);
+    }
+    cluster.driver()
+}
+
+#[async_trait]
+impl Driver for Simulated {
+    async fn poll(&self, _depth: Depth, context: &PollContext, deadline: Duration) -> Observation {
+        let mut observation = self.observe(deadline).await;
+        (self.hooks.after_poll)(context, &mut observation);
+        observation
+    }
+
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
-        change::apply(&self.cluster, step, target).await
+        let mut applied = change::apply(&self.cluster, step, target).await;
+        (self.hooks.after_apply)(target, &mut applied);
+        applied
     }
 
     fn pushes(&self) -> Option<watch::Receiver<u64>> {
@@ -347,7 +391,7 @@ impl Driver for Simulated {
     }
 
     async fn is_listening(&self, address: &str, _deadline: Duration) -> bool {
-        poll::probe(&self.cluster.lock(), address).state != NodeState::Stopped
+        self.node_at(address).state != NodeState::Stopped
     }
 
     async fn port_state(&self, address: &str, _deadline: Duration) -> Option<PortState> {
@@ -355,12 +399,33 @@ impl Driver for Simulated {
     }
 
     async fn probe(&self, api_address: &str, _deadline: Duration) -> NodeProbe {
-        let mut world = self.cluster.lock();
-        world.advance();
-        poll::probe(&world, api_address)
+        self.cluster.lock().advance();
+        self.node_at(api_address)
     }
 
-    async fn diagnose(&self) -> Vec<Diagnosis> {
+    async fn test_restart(&self, _test: RestartTest) -> bool {
+        false
+    }
+
+    async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}
+
+    fn credential_created_at(&self) -> Option<Timestamp> {
+        None
+    }
+
+    fn cluster_id(&self) -> Option<String> {
+        None
+    }
+
+    fn groups(&self) -> Option<Arc<RwLock<GroupTable>>> {
+        None
+    }
+
+    fn group(&self, _group: &str) -> Option<Arc<dyn Driver>> {
+        None
+    }
+
+    async fn diagnose(&self, _context: &PollContext) -> Vec<Diagnosis> {
         vec![Diagnosis {
             ok: true,
             code: "simulated".to_owned(),

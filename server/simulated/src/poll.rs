@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use quorate_drivers::clock;
 use quorate_model::{
     Action, Answer, Capability, Kind, Member, MemberId, Membership, NodeProbe, NodeReport,
     NodeState, Note, Observation, PortState, Progress, ResponseDetails, ResponseStatus, Role,
@@ -40,7 +39,7 @@ pub(super) fn build_observation(world: &World) -> Observation {
         kind: Kind::Simulated,
         program: None,
         version: witness.map(|node| node.version.clone()),
-        taken_at: clock::now(),
+        taken_at: quorate_clock::now(),
         membership,
         membership_remembered: false,
         progress: progress(world, &nodes),
@@ -74,7 +73,7 @@ pub(super) fn probe(world: &World, address: &str) -> NodeProbe {
     let address = address.strip_prefix("http://").unwrap_or(address);
     let listens = |node: &Node| node.running != Running::Killed && !node.hidden;
     let mut nodes = world.nodes.iter();
-    let Some((id, node)) = nodes.find(|(_, it)| it.address == address && listens(it)) else {
+    let Some((id, node)) = nodes.find(|(_, node)| node.address == address && listens(node)) else {
         return probe;
     };
     probe.state = match answer(node) {
@@ -128,7 +127,7 @@ fn report(world: &World, id: &MemberId, node: &Node) -> Option<NodeReport> {
             ..ResponseDetails::default()
         },
         answer,
-        at: clock::now(),
+        at: quorate_clock::now(),
         says,
     })
 }

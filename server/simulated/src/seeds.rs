@@ -8,20 +8,20 @@ use std::time::Duration;
 
 use quorate_model::{MemberId, Role};
 
-use crate::Cluster;
+use crate::SimulatedCluster;
 
 /// The log of described members is as long as that of a cluster that has run for a while.
 const LOG_LENGTH: u64 = 1_204_000;
 /// How long a member that `dies` runs: long enough for Quorate to see it.
 const LIFETIME: Duration = Duration::from_secs(3);
 
-pub(super) fn cluster(seeds: &[String]) -> Cluster {
+pub(super) fn cluster(seeds: &[String]) -> SimulatedCluster {
     let members: Vec<(&str, Vec<&str>)> = seeds.iter().filter_map(|seed| member(seed)).collect();
     if members.is_empty() {
         let (voters, learners) = seeds.first().and_then(|seed| sizes(seed)).unwrap_or((3, 1));
-        return Cluster::healthy(voters.clamp(1, 99), learners.min(99));
+        return SimulatedCluster::healthy(voters.clamp(1, 99), learners.min(99));
     }
-    let cluster = Cluster::of_members(members.iter().map(|(name, options)| {
+    let cluster = SimulatedCluster::of_members(members.iter().map(|(name, options)| {
         let is_learner = options.contains(&"learner");
         let role = if is_learner {
             Role::Learner
@@ -45,7 +45,7 @@ pub(super) fn cluster(seeds: &[String]) -> Cluster {
     cluster
 }
 
-async fn kill_later(cluster: Cluster, name: String) {
+async fn kill_later(cluster: SimulatedCluster, name: String) {
     tokio::time::sleep(LIFETIME).await;
     cluster.kill(&name);
 }

@@ -2,20 +2,20 @@
 
 use std::time::Duration;
 
-use quorate_drivers::{Applied, SnapshotTarget};
+use quorate_driver_api::{Applied, SnapshotTarget};
 use quorate_model::{
     Action, Answer, Membership, NodeState, Note, Observation, RecoveryOperation, Role, Step,
 };
 
-use super::{Cluster, Fault, seeds};
+use super::{Fault, SimulatedCluster, seeds};
 
 const DEADLINE: Duration = Duration::from_secs(2);
 
-async fn poll(cluster: &Cluster) -> Observation {
+async fn poll(cluster: &SimulatedCluster) -> Observation {
     cluster.driver().observe(DEADLINE).await
 }
 
-async fn apply(cluster: &Cluster, action: Action) -> Applied {
+async fn apply(cluster: &SimulatedCluster, action: Action) -> Applied {
     let revision = poll(cluster).await.membership.unwrap().revision;
     let step = Step {
         action,
@@ -55,7 +55,7 @@ fn promote(id: &str) -> Action {
 
 #[tokio::test(start_paused = true)]
 async fn healthy_cluster_has_one_leader() {
-    let observation = poll(&Cluster::healthy(3, 1)).await;
+    let observation = poll(&SimulatedCluster::healthy(3, 1)).await;
     assert_eq!(claims(&observation), ["n1"]);
     assert!(
         ["n1", "n2", "n3", "n4"]
@@ -68,7 +68,7 @@ async fn healthy_cluster_has_one_leader() {
 
 #[tokio::test(start_paused = true)]
 async fn followers_name_dead_leader_until_next_election() {
-    let cluster = Cluster::healthy(3, 0);
+    let cluster = SimulatedCluster::healthy(3, 0);
     cluster.kill("n1");
     let observation = poll(&cluster).await;
     assert_eq!(claims(&observation), [""; 0]);
@@ -83,7 +83,7 @@ async fn followers_name_dead_leader_until_next_election() {
 
 #[tokio::test(start_paused = true)]
 async fn isolated_leader_steps_down_after_election_timeout() {
-    let cluster = Cluster::healthy(3, 0);
+    let cluster = SimulatedCluster::healthy(3, 0);
     cluster.partition(&["n1"]);
     assert_eq!(claims(&poll(&cluster).await), ["n1"]);
     tokio::time::advance(Duration::from_millis(1100)).await;
@@ -96,7 +96,7 @@ async fn isolated_leader_steps_down_after_election_timeout() {
 
 #[tokio::test(start_paused = true)]
 async fn no_leader_without_a_majority() {
-    let cluster = Cluster::healthy(3, 0);
+    let cluster = SimulatedCluster::healthy(3, 0);
     cluster.kill("n2");
     cluster.kill("n3");
     tokio::time::advance(Duration::from_secs(5)).await;
@@ -109,7 +109,7 @@ async fn no_leader_without_a_majority() {
 
 #[tokio::test(start_paused = true)]
 async fn frozen_member_delays_poll_by_status_timeout() {
-    let cluster = Cluster::healthy(3, 0);
+    let cluster = SimulatedCluster::healthy(3, 0);
     cluster.freeze("n3");
     let before = tokio::time::Instant::now();
     let observation = poll(&cluster).await;
@@ -119,7 +119,7 @@ async fn frozen_member_delays_poll_by_status_timeout() {
 
 #[tokio::test(start_paused = true)]
 async fn adds_promotes_demotes_and_removes_a_learner() {
-    let cluster = Cluster::healthy(3, 0);
+    let cluster = SimulatedCluster::healthy(3, 0);
     let address = cluster.spare("n4");
     let added = apply(
         &cluster,
@@ -171,7 +171,7 @@ async fn adds_promotes_demotes_and_removes_a_learner() {
 
 #[tokio::test(start_paused = true)]
 async fn delayed_promotion_is_a_pending_change() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     cluster.apply_after(Duration::from_secs(3));
     let Applied::Accepted(receipt) = apply(&cluster, promote("n4")).await else {
         panic!()
@@ -196,7 +196,7 @@ async fn delayed_promotion_is_a_pending_change() {
 
 #[tokio::test(start_paused = true)]
 async fn lost_request_and_lost_response_are_unknown() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     cluster.next_change(Fault::LoseRequest);
     assert!(matches!(
         apply(&cluster, promote("n4")).await,
@@ -214,7 +214,7 @@ async fn lost_request_and_lost_response_are_unknown() {
 
 #[tokio::test(start_paused = true)]
 async fn refuses_step_for_another_revision() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     let step = Step {
         action: promote("n4"),
         revision: "old".into(),
@@ -228,7 +228,7 @@ async fn refuses_step_for_another_revision() {
 
 #[tokio::test(start_paused = true)]
 async fn transfers_leadership_to_target_or_chosen_member() {
-    let cluster = Cluster::healthy(3, 0);
+    let cluster = SimulatedCluster::healthy(3, 0);
     apply(
         &cluster,
         Action::Transfer {
@@ -244,7 +244,7 @@ async fn transfers_leadership_to_target_or_chosen_member() {
 
 #[tokio::test(start_paused = true)]
 async fn observation_contains_scripted_faults() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     cluster.lie("n2", 7);
     cluster.write(500);
     cluster.lag("n4", 500);
@@ -270,7 +270,7 @@ async fn observation_contains_scripted_faults() {
 
 #[tokio::test(start_paused = true)]
 async fn removing_the_leader_causes_an_election() {
-    let cluster = Cluster::healthy(5, 0);
+    let cluster = SimulatedCluster::healthy(5, 0);
     apply(
         &cluster,
         Action::Remove {
@@ -324,8 +324,9 @@ async fn seeds_describe_members_and_their_faults() {
 
 #[tokio::test(start_paused = true)]
 async fn upgraded_member_has_new_instance_and_version() {
-    let cluster = Cluster::healthy(3, 0);
-    let (driver, id) = (cluster.driver(), "n2".into());
+    let cluster = SimulatedCluster::healthy(3, 0);
+    let driver = cluster.driver();
+    let id = "n2".into();
     let before = driver.instance(&id, DEADLINE).await.unwrap();
     assert_eq!(driver.instance(&id, DEADLINE).await.unwrap(), before);
     cluster.set_version("n2", "2");
@@ -343,7 +344,7 @@ async fn upgraded_member_has_new_instance_and_version() {
 
 #[tokio::test(start_paused = true)]
 async fn survivor_takes_writes_after_a_recovery() {
-    let cluster = Cluster::healthy(3, 0);
+    let cluster = SimulatedCluster::healthy(3, 0);
     cluster.kill("n1");
     cluster.kill("n2");
     let verify = || Action::Recover {

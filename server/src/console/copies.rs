@@ -15,7 +15,9 @@ use quorate_control::{
 };
 use quorate_model::Secret;
 
-use crate::configuration::{Certificates, CopyContent, Destination, Target, storage_recipient};
+use crate::configuration::{
+    Certificates, CopyContent, CopyDestination, CopyTarget, storage_recipient,
+};
 
 /// Destinations of copies and of reports.
 #[derive(Default)]
@@ -36,7 +38,7 @@ enum DestinationClient {
 ///
 /// # Errors
 /// If a secret or certificate cannot be read or used.
-pub fn destinations(copies: &[Destination]) -> anyhow::Result<Destinations> {
+pub fn destinations(copies: &[CopyDestination]) -> anyhow::Result<Destinations> {
     let mut destinations = Destinations::default();
     for destination in copies {
         let client =
@@ -45,14 +47,14 @@ pub fn destinations(copies: &[Destination]) -> anyhow::Result<Destinations> {
         match client {
             DestinationClient::File(file) => destinations.copies.push(Arc::new(file)),
             DestinationClient::Syslog(syslog) => destinations.copies.push(Arc::new(syslog)),
-            DestinationClient::Webhook(it) if wants_reports => {
-                destinations.recipients.push(Arc::new(it))
+            DestinationClient::Webhook(client) if wants_reports => {
+                destinations.recipients.push(Arc::new(client))
             }
-            DestinationClient::Webhook(it) => destinations.copies.push(Arc::new(it)),
-            DestinationClient::ObjectStorage(it) if wants_reports => {
-                destinations.recipients.push(Arc::new(it))
+            DestinationClient::Webhook(client) => destinations.copies.push(Arc::new(client)),
+            DestinationClient::ObjectStorage(client) if wants_reports => {
+                destinations.recipients.push(Arc::new(client))
             }
-            DestinationClient::ObjectStorage(it) => destinations.copies.push(Arc::new(it)),
+            DestinationClient::ObjectStorage(client) => destinations.copies.push(Arc::new(client)),
         }
     }
     Ok(destinations)
@@ -67,8 +69,7 @@ pub fn report_storages(
     let mut recipients: Vec<Arc<dyn ReportRecipient>> = Vec::new();
     for settings in storages {
         let name = storage_recipient(&settings.name);
-        let mut plans = reports.iter();
-        if plans.any(|plan| plan.deliver_to.contains(&name)) {
+        if reports.iter().any(|plan| plan.deliver_to.contains(&name)) {
             let settings = settings.clone();
             recipients.push(Arc::new(ReportStorage { name, settings }));
         }
@@ -99,8 +100,8 @@ impl ReportRecipient for ReportStorage {
 
 /// Checks each destination without sending a copy. Returns its name, and the reason if it is
 /// unreachable.
-pub async fn diagnose(copies: &[Destination]) -> Vec<(String, Result<(), String>)> {
-    let one = async |destination: &Destination| {
+pub async fn diagnose(copies: &[CopyDestination]) -> Vec<(String, Result<(), String>)> {
+    let one = async |destination: &CopyDestination| {
         let result = match client(destination) {
             Ok(DestinationClient::File(file)) => file.diagnose(),
             Ok(DestinationClient::Webhook(webhook)) => webhook.diagnose().await,
@@ -118,13 +119,18 @@ pub async fn diagnose(copies: &[Destination]) -> Vec<(String, Result<(), String>
 
 /// The copies that cannot reveal a restore of `data_dir`: the name of each, and the reason.
 pub async fn blind_to_restore(
-    copies: &[Destination],
+    copies: &[CopyDestination],
     data_dir: &Path,
 ) -> Vec<(String, &'static str)> {
     let mut blind = Vec::new();
-    for destination in copies.iter().filter(|it| it.what != CopyContent::Reports) {
+    for destination in copies
+        .iter()
+        .filter(|destination| destination.what != CopyContent::Reports)
+    {
         let why = match (&destination.to, client(destination)) {
-            (Target::File(path), _) if is_inside(path, data_dir) => "it is in the data directory",
+            (CopyTarget::File(path), _) if is_inside(path, data_dir) => {
+                "it is in the data directory"
+            }
             (_, Ok(DestinationClient::Webhook(_) | DestinationClient::Syslog(_))) => {
                 "Quorate cannot read it back"
             }
@@ -147,12 +153,12 @@ fn is_inside(file: &Path, folder: &Path) -> bool {
     parent.is_some_and(|parent| parent.starts_with(resolved(folder)))
 }
 
-fn client(destination: &Destination) -> anyhow::Result<DestinationClient> {
+fn client(destination: &CopyDestination) -> anyhow::Result<DestinationClient> {
     let sink = sink_settings(destination);
     let tls = tls(&destination.certificates)?;
     Ok(match &destination.to {
-        Target::File(path) => DestinationClient::File(FileSink::with(path.clone(), sink)),
-        Target::Webhook {
+        CopyTarget::File(path) => DestinationClient::File(FileSink::with(path.clone(), sink)),
+        CopyTarget::Webhook {
             url,
             token_file,
             secret_file,
@@ -163,7 +169,7 @@ fn client(destination: &Destination) -> anyhow::Result<DestinationClient> {
             secret: secret_file.as_deref().map(secret).transpose()?,
             tls,
         })?),
-        Target::Syslog {
+        CopyTarget::Syslog {
             transport,
             host,
             port,
@@ -174,7 +180,7 @@ fn client(destination: &Destination) -> anyhow::Result<DestinationClient> {
             port: *port,
             tls,
         })?),
-        Target::Objects {
+        CopyTarget::Objects {
             endpoint,
             bucket,
             prefix,
@@ -198,10 +204,10 @@ fn client(destination: &Destination) -> anyhow::Result<DestinationClient> {
     })
 }
 
-fn sink_settings(destination: &Destination) -> SinkSettings {
+fn sink_settings(destination: &CopyDestination) -> SinkSettings {
     let mut settings = SinkSettings::new(&destination.name);
     settings.alarm_after = destination.alarm_after;
-    settings.acknowledges = !matches!(destination.to, Target::Syslog { .. });
+    settings.acknowledges = !matches!(destination.to, CopyTarget::Syslog { .. });
     let to = destination.to.description();
     match destination.what {
         CopyContent::Checkpoints => settings.name = format!("{}: {to}", destination.name),

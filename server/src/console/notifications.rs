@@ -37,23 +37,26 @@ pub struct Receiver {
 ///
 /// # Errors
 /// Lists all secrets and certificates that cannot be read or used.
-pub fn receivers(configured: &[configuration::Receiver]) -> anyhow::Result<Vec<Receiver>> {
-    let (mut receivers, mut problems) = (Vec::new(), Vec::new());
+pub fn receivers(
+    configured: &[configuration::ConfiguredReceiver],
+) -> anyhow::Result<Vec<Receiver>> {
+    let mut receivers = Vec::new();
+    let mut errors = Vec::new();
     for block in configured {
         match Receiver::new(block) {
             Ok(receiver) => receivers.push(receiver),
-            Err(error) => problems.push(format!("notify: {}: {error:#}", block.name)),
+            Err(error) => errors.push(format!("notify: {}: {error:#}", block.name)),
         }
     }
-    if problems.is_empty() {
+    if errors.is_empty() {
         Ok(receivers)
     } else {
-        Err(ConfigurationError { problems }.into())
+        Err(ConfigurationError { messages: errors }.into())
     }
 }
 
 impl Receiver {
-    fn new(block: &configuration::Receiver) -> anyhow::Result<Self> {
+    fn new(block: &configuration::ConfiguredReceiver) -> anyhow::Result<Self> {
         let mut url = url(block)?;
         if block.kind == ReceiverKind::Alertmanager
             && let Ok(mut path) = url.path_segments_mut()
@@ -136,7 +139,7 @@ impl NotificationReceiver for Receiver {
     }
 }
 
-fn url(block: &configuration::Receiver) -> anyhow::Result<Url> {
+fn url(block: &configuration::ConfiguredReceiver) -> anyhow::Result<Url> {
     let Some(file) = &block.url_file else {
         return block.url.clone().context("url: missing");
     };

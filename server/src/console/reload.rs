@@ -3,10 +3,12 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use quorate_control::{ClusterSetup, Control, Reload, Reloaded};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectError, ConnectionSettings, ReadConnection, ReloadingDriver};
 use url::Url;
 
-use super::{credential_reload::ReloadingDriver, notifications};
-use crate::configuration::{Cluster, Configuration, ConfigurationError};
+use super::notifications;
+use crate::configuration::{Configuration, ConfigurationError, ConfiguredCluster};
 
 const KEPT: &str = "cannot reload the configuration; the previous one stays in use";
 
@@ -76,7 +78,7 @@ impl Reloader {
     /// Applies the files. `site` is the URL of Quorate in browsers.
     ///
     /// # Errors
-    /// Why nothing was applied, one problem on each line. That is recorded, and an issue.
+    /// Why nothing was applied, one error on each line. That is recorded, and an issue.
     pub async fn reload(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
         let reloaded = self.apply(control, site).await;
         match &reloaded {
@@ -92,9 +94,12 @@ impl Reloader {
     async fn apply(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
         let new = self.read()?;
         let receivers = notifications::receivers(&new.notify).map_err(|error| error.to_string())?;
-        let kept = |cluster: &Cluster| {
-            let (name, mut running) = (cluster.name(), self.running.clusters.iter());
-            running.find(|it| it.name() == name && it.has_addresses_of(cluster))?;
+        let kept = |cluster: &ConfiguredCluster| {
+            let name = cluster.name();
+            self.running
+                .clusters
+                .iter()
+                .find(|old| old.name() == name && old.has_addresses_of(cluster))?;
             self.drivers.get(name).cloned()
         };
         let (drivers, clusters) = connect(&new, kept).map_err(|error| error.to_string())?;
@@ -108,11 +113,11 @@ impl Reloader {
             defragmentation: new
                 .clusters
                 .iter()
-                .filter_map(|it| it.defragment.clone())
+                .filter_map(|cluster| cluster.defragment.clone())
                 .collect(),
             receivers: receivers
                 .into_iter()
-                .map(|it| it.linking_to(site))
+                .map(|receiver| receiver.linking_to(site))
                 .collect(),
             version: new.version.clone(),
             summary: summary.clone(),
@@ -124,7 +129,7 @@ impl Reloader {
         control.backups.set_schedule(new.backup.clone());
         for cluster in &new.clusters {
             if let Some(driver) = drivers.get(cluster.name()) {
-                driver.read_files_of(cluster);
+                driver.read_with(reader(cluster));
             }
         }
         (self.running, self.drivers) = (new, drivers);
@@ -138,21 +143,89 @@ impl Reloader {
 /// If an address is invalid.
 pub fn connect(
     configuration: &Configuration,
-    kept: impl Fn(&Cluster) -> Option<Arc<ReloadingDriver>>,
+    kept: impl Fn(&ConfiguredCluster) -> Option<Arc<ReloadingDriver>>,
 ) -> Result<(Drivers, Vec<ClusterSetup>), ConfigurationError> {
-    let (mut drivers, mut setups, mut problems) = (Drivers::new(), Vec::new(), Vec::new());
+    let mut drivers = Drivers::new();
+    let mut setups = Vec::new();
+    let mut errors = Vec::new();
     for cluster in &configuration.clusters {
-        match kept(cluster).map_or_else(|| ReloadingDriver::follow(cluster), Ok) {
+        match kept(cluster).map_or_else(|| new_driver(cluster), Ok) {
             Ok(driver) => {
                 setups.push(cluster.setup(driver.clone()));
                 drivers.insert(cluster.name().to_owned(), driver);
             }
-            Err(error) => problems.push(format!("cluster {}: {error}", cluster.name())),
+            Err(error) => errors.push(format!("cluster {}: {error}", cluster.name())),
         }
     }
-    if problems.is_empty() {
+    if errors.is_empty() {
         Ok((drivers, setups))
     } else {
-        Err(ConfigurationError { problems })
+        Err(ConfigurationError { messages: errors })
+    }
+}
+
+fn new_driver(cluster: &ConfiguredCluster) -> Result<Arc<ReloadingDriver>, ConnectError> {
+    ReloadingDriver::follow(cluster.registration.kind, reader(cluster), create_driver)
+}
+
+fn reader(cluster: &ConfiguredCluster) -> ReadConnection {
+    let prefix = format!("cluster {}: ", cluster.name());
+    let cluster = cluster.clone();
+    Box::new(move || {
+        cluster
+            .connection()
+            .map_err(|why| why.trim_start_matches(&prefix).to_owned())
+    })
+}
+
+/// Creates the driver for `connection`, also if the cluster is simulated.
+fn create_driver(connection: ConnectionSettings) -> Result<Arc<dyn Driver>, ConnectError> {
+    if connection.kind.is_simulated() {
+        return Ok(quorate_simulated::connect(
+            &connection.seeds,
+            connection.status_timeout,
+        ));
+    }
+    quorate_drivers::connect(connection)
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    use quorate_model::Kind;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn driver_follows_read_only_of_cluster_and_server() {
+        static IS_CREATED: AtomicBool = AtomicBool::new(false);
+        let read = |server: bool, cluster: bool| {
+            let text = format!(
+                "read_only = {server}\n[[clusters]]\nname = \"blue\"\nkind = \"etcd\"\n\
+             seeds = [\"http://127.0.0.1:1\"]\nread_only = {cluster}"
+            );
+            let configuration = Configuration::parse(&text, []).unwrap();
+            reader(&configuration.clusters[0])
+        };
+        let driver = ReloadingDriver::follow(Kind::Etcd, read(false, false), |connection| {
+            IS_CREATED.store(true, Ordering::Relaxed);
+            create_driver(connection)
+        })
+        .unwrap();
+        for (server, cluster, is_replaced) in [
+            (false, true, true),
+            (true, false, false),
+            (false, false, true),
+        ] {
+            assert_eq!(
+                read(server, cluster)().unwrap().read_only,
+                server || cluster
+            );
+            IS_CREATED.store(false, Ordering::Relaxed);
+            driver.read_with(read(server, cluster));
+            assert_eq!(IS_CREATED.load(Ordering::Relaxed), is_replaced);
+        }
     }
 }

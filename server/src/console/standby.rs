@@ -32,10 +32,8 @@ pub async fn wait(
 ) -> anyhow::Result<Option<ServerLock>> {
     let mut standby = Standby::new(&configuration.data_dir)?;
     let socket = Socket::bind(&configuration.listen, configuration.certificates.as_ref()).await?;
-    let (closing, open) = (
-        CancellationToken::new(),
-        OpenConnections::within_open_files(Vec::new()),
-    );
+    let closing = CancellationToken::new();
+    let open = OpenConnections::within_open_files(Vec::new());
     let can_take_over = watch::Sender::new(true);
     let trying = async {
         let mut logged = String::new();
@@ -66,7 +64,7 @@ pub async fn wait(
     let base = configuration
         .external_url
         .as_ref()
-        .map_or("", |it| it.path().trim_end_matches('/'));
+        .map_or("", |url| url.path().trim_end_matches('/'));
     let service = MapRequestLayer::new(router::strip_base_path(base))
         .layer(routes(can_take_over.subscribe()));
     let (lock, ()) = tokio::join!(trying, socket.serve(service, None, &open, &closing));
@@ -84,7 +82,11 @@ fn describe(error: ControlError) -> String {
 fn routes(can_take_over: watch::Receiver<bool>) -> Router {
     let metrics = move || {
         let can_take_over = *can_take_over.borrow();
-        async move { health::instance_metrics(false, can_take_over) }
+        let gauges = health::InstanceGauges {
+            is_active: false,
+            can_be_active: can_take_over,
+        };
+        async move { gauges.render() }
     };
     Router::new()
         .route("/healthz", get(health::alive))

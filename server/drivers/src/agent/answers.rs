@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_model::{
-    Capability, Member, MemberId, Membership, Revision, Role, SelfReport, Term, Verb,
+    Capability, Member, MemberId, Membership, Progress, Revision, Role, SelfReport, Term, Verb,
 };
 use serde::{Deserialize, Deserializer};
 
@@ -13,7 +13,7 @@ use crate::{
         ListEntry, bounded_list, bounded_map, identifier, identifiers, optional_identifier,
         optional_sentence, optional_zone, sentence, unique_members,
     },
-    http::HttpError,
+    http::RequestError,
 };
 
 /// The supported protocol version.
@@ -165,10 +165,13 @@ impl Configuration {
     /// Whether it has a revision and all IDs, and its voter sets have the same voters as its roles. A
     /// voter that is missing in a set would make the majority seem smaller.
     fn is_complete(&self) -> bool {
-        let voters = self.members.iter().filter(|it| it.role != Role::Learner);
-        let by_role: BTreeSet<&String> = voters.map(|it| &it.id).collect();
+        let voters = self
+            .members
+            .iter()
+            .filter(|member| member.role != Role::Learner);
+        let by_role: BTreeSet<&String> = voters.map(|member| &member.id).collect();
         let in_sets: BTreeSet<&String> = self.configs.iter().flatten().collect();
-        let has_ids = self.members.iter().all(|it| !it.id.is_empty());
+        let has_ids = self.members.iter().all(|member| !member.id.is_empty());
         let has_revision = self.members.is_empty() || !self.revision.is_empty();
         has_revision && has_ids && (self.configs.is_empty() || in_sets == by_role)
     }
@@ -207,11 +210,11 @@ impl View {
 
     /// # Errors
     /// If the state is unknown, or a value is missing without which the view would seem healthy.
-    pub fn validate(&self) -> Result<(), HttpError> {
+    pub fn validate(&self) -> Result<(), RequestError> {
         let runs = match self.state.as_str() {
             "leader" | "follower" | "candidate" | "learner" | "witness" => true,
             "outside" | "stopped" => false,
-            unknown => return Err(HttpError::UnknownState(unknown.to_owned())),
+            unknown => return Err(RequestError::UnknownState(unknown.to_owned())),
         };
         let has_evidence = self.quorum_evidence_ms.is_some() && self.election_timeout_ms.is_some();
         let flaw = if runs && self.term.is_none() {
@@ -223,7 +226,7 @@ impl View {
         } else {
             return Ok(());
         };
-        Err(HttpError::Shape(flaw.to_owned()))
+        Err(RequestError::Shape(flaw.to_owned()))
     }
 
     /// Why its Raft cannot continue. A node that has stopped has a fault even if it names none.
@@ -306,7 +309,7 @@ impl View {
 
 /// `200` to `POST groups/{group}/changes`
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct Receipt {
+pub(super) struct ChangeReceipt {
     #[serde(deserialize_with = "sentence")]
     pub outcome: String,
     pub member: Option<String>,
@@ -322,7 +325,7 @@ pub(super) struct SnapshotMark {
 
 /// The body of any other status.
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct Problem {
+pub(super) struct ErrorBody {
     #[serde(deserialize_with = "sentence")]
     pub code: String,
     #[serde(default, deserialize_with = "sentence")]
@@ -336,4 +339,86 @@ pub(super) struct Problem {
 pub(super) struct LeaderHint {
     #[serde(deserialize_with = "identifier")]
     pub member: String,
+}
+
+/// A longer election timeout replaces this, because heartbeats are rarer then.
+const LOST_AFTER_MS: u64 = 3_000;
+
+impl View {
+    pub fn progress(&self) -> BTreeMap<MemberId, Progress> {
+        let limit = LOST_AFTER_MS.max(self.election_timeout_ms.unwrap_or_default());
+        // Without the transport wrapper, the contact of every member is `null`.
+        let observes_contact = self
+            .progress
+            .values()
+            .any(|progress| progress.last_contact_ms.is_some());
+        let mut all = BTreeMap::new();
+        for (id, follower) in &self.progress {
+            let contact = follower.last_contact_ms;
+            let progress = Progress {
+                last_index: follower.matched_index,
+                last_contact_ms: contact,
+                healthy: None,
+                is_lost: contact.map_or(observes_contact, |age| age > limit),
+            };
+            all.insert(MemberId(id.clone()), progress);
+        }
+        for line in &self.activity {
+            if line.state == "silent" && line.last_active_ms.is_none_or(|age| age > limit) {
+                let id = MemberId(line.member.clone());
+                all.entry(id).or_default().is_lost = true;
+            }
+        }
+        all
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn lost(progress: &Value, activity: &Value) -> Vec<String> {
+        let view = json!({
+            "member": "a", "state": "leader", "election_timeout_ms": 2_000,
+            "membership": {"revision": "1", "members": []},
+            "progress": progress, "activity": activity,
+        });
+        let view: View = serde_json::from_str(&view.to_string()).unwrap();
+        let lost = view
+            .progress()
+            .into_iter()
+            .filter(|(_, progress)| progress.is_lost);
+        lost.map(|(id, _)| id.0).collect()
+    }
+
+    #[test]
+    fn old_or_missing_contact_is_lost() {
+        let progress = json!({
+            "b": {"last_contact_ms": 40},
+            "c": {"last_contact_ms": 3_001},
+            "d": {"last_contact_ms": null},
+        });
+        assert_eq!(lost(&progress, &json!([])), ["c", "d"]);
+    }
+
+    #[test]
+    fn nobody_is_lost_without_observed_contact() {
+        let progress = json!({"b": {"last_contact_ms": null}, "c": {"last_contact_ms": null}});
+        assert!(lost(&progress, &json!([])).is_empty());
+    }
+
+    #[test]
+    fn long_silent_activity_is_lost() {
+        let activity = json!([
+            {"member": "b", "state": "silent", "last_active_ms": 900},
+            {"member": "c", "state": "silent", "last_active_ms": 9_000},
+            {"member": "d", "state": "silent", "last_active_ms": null},
+            {"member": "e", "state": "unknown", "last_active_ms": null},
+        ]);
+        assert_eq!(lost(&json!({}), &activity), ["c", "d"]);
+    }
 }

@@ -1,23 +1,23 @@
 //! Sends one change to the leader, with the membership revision it was decided on, and interprets
 //! the response.
 
+use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotReceipt};
 use quorate_model::{Action, MemberId, RecoveryOperation, Step};
 use serde_json::{Value, json};
 use url::Url;
 
 use super::{
     Agent,
-    answers::{Problem, Receipt as ChangeReceipt, SnapshotMark},
+    answers::{ChangeReceipt, ErrorBody, SnapshotMark},
     multi_group::MultiGroup,
     probe::group_url,
 };
 use crate::{
-    Applied, Exchange, Receipt, SnapshotReceipt,
     common::{
         outcome::{not_sent, refused},
         wire_text::is_safe_identifier,
     },
-    http::{HttpError, Reply, address_of},
+    http::{Reply, RequestError, address_of},
 };
 
 /// How many redirects to another leader to follow. A node that redirects has changed nothing.
@@ -101,7 +101,7 @@ async fn send(agent: &Agent, url: &Url, body: &Value) -> SendResult {
     }
 }
 
-fn unanswered(url: &Url, body: &Value, why: &HttpError) -> Applied {
+fn unanswered(url: &Url, body: &Value, why: &RequestError) -> Applied {
     let exchange = exchange(url, body, json!({ "error": why.to_string() }));
     if why.was_sent() {
         return Applied::Unknown {
@@ -118,7 +118,7 @@ fn answered(url: &Url, body: &Value, reply: &Reply) -> SendResult {
     if reply.status == 200 {
         return SendResult::Done(accepted(exchange, reply, body));
     }
-    let problem: Option<Problem> = reply.json().ok();
+    let problem: Option<ErrorBody> = reply.json().ok();
     let leader = problem.as_ref().and_then(|problem| problem.leader.clone());
     match (reply.status, problem, leader) {
         (421, Some(_), Some(hint)) => SendResult::Redirect(MemberId(hint.member)),
@@ -130,7 +130,7 @@ fn answered(url: &Url, body: &Value, reply: &Reply) -> SendResult {
             SendResult::Done(refused(exchange, &problem.code, problem.detail))
         }
         (300..500, None, _) => {
-            let why = reply.problem().unwrap_or(HttpError::NotJson);
+            let why = reply.problem().unwrap_or(RequestError::NotJson);
             SendResult::Done(refused(exchange, why.code(), why.to_string()))
         }
         // The agent failed, or a proxy answered in its place.

@@ -2,6 +2,7 @@
 //! agent.
 
 use futures::future::join_all;
+use quorate_driver_api::Diagnosis;
 use url::Url;
 
 use super::{
@@ -11,9 +12,8 @@ use super::{
     probe::{GROUP, api_url, identity},
 };
 use crate::{
-    Diagnosis,
-    common::check::{fine, http_error, problem},
-    http::{HttpError, address_of},
+    common::check::{failed, fine, http_error},
+    http::{RequestError, address_of},
 };
 
 pub(super) async fn check(agent: &Agent) -> Vec<Diagnosis> {
@@ -25,7 +25,7 @@ pub(super) async fn check(agent: &Agent) -> Vec<Diagnosis> {
         .flat_map(|(seed, found)| lines(seed, found))
         .collect();
     if seeds.is_empty() {
-        lines.push(problem(
+        lines.push(failed(
             "no-seeds",
             "No address is configured.".to_owned(),
             "Give `seeds`.",
@@ -36,13 +36,11 @@ pub(super) async fn check(agent: &Agent) -> Vec<Diagnosis> {
 
 /// The identity, and the view of the default group. A program with many groups may have no group of
 /// that name.
-type SeedResult = Result<(Identity, Option<View>), HttpError>;
+type SeedResult = Result<(Identity, Option<View>), RequestError>;
 
 async fn check_seed(agent: &Agent, seed: &Url) -> SeedResult {
-    let (token, wait) = (
-        agent.connection.token.as_ref(),
-        agent.connection.status_timeout,
-    );
+    let token = agent.connection.token.as_ref();
+    let wait = agent.connection.status_timeout;
     let identity = identity(&agent.client, token, seed, wait).await?;
     let call = agent
         .client
@@ -50,7 +48,7 @@ async fn check_seed(agent: &Agent, seed: &Url) -> SeedResult {
         .within(wait);
     match call.bearer(token).json().await {
         Ok(view) => Ok((identity, Some(view))),
-        Err(HttpError::Status { status: 404, .. }) => {
+        Err(RequestError::Status { status: 404, .. }) => {
             fetch_groups(&agent.client, token, seed, None, wait).await?;
             Ok((identity, None))
         }
@@ -69,7 +67,7 @@ fn lines(seed: &Url, found: &SeedResult) -> Vec<Diagnosis> {
 
 fn seed_line(address: &str, found: &SeedResult) -> Diagnosis {
     match found {
-        Ok((_, Some(view))) if view.is_outside_cluster() => problem(
+        Ok((_, Some(view))) if view.is_outside_cluster() => failed(
             "outside",
             format!("{address} is running but does not belong to a cluster."),
             "Use the address of a member.",
@@ -82,7 +80,7 @@ fn seed_line(address: &str, found: &SeedResult) -> Diagnosis {
             let text = format!("{address} responds as {} of {program}.", identity.member);
             fine("reached", text)
         }
-        Err(HttpError::Status { status: 404, .. }) => problem(
+        Err(RequestError::Status { status: 404, .. }) => failed(
             "not-an-agent",
             format!("{address} responds, but is not an agent."),
             "Check the port. The agent may use another port than the program.",
@@ -95,7 +93,7 @@ fn missing_right(address: &str, identity: &Identity) -> Option<Diagnosis> {
     let may = identity.rights.iter().any(|right| right == "change");
     let text = format!("The token for {address} allows reading but no changes.");
     (!may).then(|| {
-        problem(
+        failed(
             "missing-right",
             text,
             "Configure a token that allows changes.",

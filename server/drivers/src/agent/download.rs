@@ -3,15 +3,15 @@
 
 use std::time::Duration;
 
+use quorate_driver_api::{Applied, Exchange, SnapshotTarget};
 use quorate_model::{MemberId, Step};
 use serde_json::json;
 use url::Url;
 
 use super::{Agent, probe::api_url};
 use crate::{
-    Applied, Exchange, SnapshotTarget,
     common::outcome::{leader_unknown, not_sent, snapshot_saved},
-    http::{HttpError, address_of, origin},
+    http::{RequestError, address_of, origin},
     snapshot::{PartFile, SnapshotFailure, Verified, failed_snapshot},
 };
 
@@ -19,7 +19,7 @@ use crate::{
 const EXPORT_WAIT: Duration = Duration::from_secs(300);
 
 /// A host and the groups to read from it; all its groups if there are none.
-pub(super) struct Source {
+pub(super) struct DownloadSource {
     pub member: MemberId,
     pub url: Url,
     pub groups: Vec<String>,
@@ -27,14 +27,18 @@ pub(super) struct Source {
 
 /// The snapshot of the whole program: from the leader, or from the leader of each group.
 pub(super) async fn of_program(agent: &Agent, step: &Step, target: &SnapshotTarget) -> Applied {
-    if let Some(many) = agent.multi_group.as_ref().filter(|it| it.has_many_groups()) {
+    if let Some(many) = agent
+        .multi_group
+        .as_ref()
+        .filter(|multi_group| multi_group.has_many_groups())
+    {
         return match many.snapshot_sources() {
             Ok(sources) => save(agent, &sources, target).await,
             Err(text) => not_sent("group-unavailable", text),
         };
     }
     let leader = step.leader.as_ref().and_then(|member| {
-        Some(Source {
+        Some(DownloadSource {
             member: member.clone(),
             url: agent.memory().url_of(member)?,
             groups: Vec::new(),
@@ -49,14 +53,15 @@ pub(super) async fn of_program(agent: &Agent, step: &Step, target: &SnapshotTarg
 /// All groups of one member, at its API address. Needs no leader.
 pub(super) async fn of_member(
     agent: &Agent,
-    (member, address): (&MemberId, &str),
+    member: &MemberId,
+    address: &str,
     target: &SnapshotTarget,
 ) -> Applied {
     let Ok(url) = origin(address) else {
         let text = format!("The address of the agent of {member} is unknown.");
         return not_sent("no-address", text);
     };
-    let source = Source {
+    let source = DownloadSource {
         member: member.clone(),
         url,
         groups: Vec::new(),
@@ -65,11 +70,14 @@ pub(super) async fn of_member(
 }
 
 /// The first source counts as the member that made the snapshot.
-async fn save(agent: &Agent, sources: &[Source], target: &SnapshotTarget) -> Applied {
+async fn save(agent: &Agent, sources: &[DownloadSource], target: &SnapshotTarget) -> Applied {
     let Some(first) = sources.first() else {
         return not_sent("group-unavailable", "No host reports a group.");
     };
-    let to: Vec<String> = sources.iter().map(|it| address_of(&it.url)).collect();
+    let to: Vec<String> = sources
+        .iter()
+        .map(|source| address_of(&source.url))
+        .collect();
     let path = api_url(&first.url, "snapshot");
     let sent = json!({ "to": to, "request": format!("POST {}", path.path()) });
     match fetch(agent, sources, target).await {
@@ -78,8 +86,14 @@ async fn save(agent: &Agent, sources: &[Source], target: &SnapshotTarget) -> App
                 "status": 200, "bytes": verified.bytes, "sha256": verified.sha256,
                 "index": verified.index, "term": verified.term,
             });
-            let made_by = (first.member.clone(), None);
-            snapshot_saved(Exchange { sent, received }, verified, made_by, &target.file)
+            let made_by = first.member.clone();
+            snapshot_saved(
+                Exchange { sent, received },
+                verified,
+                made_by,
+                None,
+                &target.file,
+            )
         }
         Err((code, text)) => failed_snapshot(sent, code, &text),
     }
@@ -87,12 +101,12 @@ async fn save(agent: &Agent, sources: &[Source], target: &SnapshotTarget) -> App
 
 async fn fetch(
     agent: &Agent,
-    sources: &[Source],
+    sources: &[DownloadSource],
     target: &SnapshotTarget,
 ) -> Result<Verified, SnapshotFailure> {
     let mut file = PartFile::create(target).await?;
     for (source, part) in sources.iter().zip(1_u64..) {
-        let failure = |why: HttpError| (why.code(), format!("{}: {why}", source.member));
+        let failure = |why: RequestError| (why.code(), format!("{}: {why}", source.member));
         let body = json!({ "groups": source.groups, "part": part, "parts": sources.len() });
         let call = agent.client.post(&api_url(&source.url, "snapshot"), &body);
         let call = call.within(agent.connection.change_timeout);

@@ -20,10 +20,7 @@ use super::{
     poll_result::build_observation,
     probe::{self, NodeResponse},
 };
-use crate::{
-    clock,
-    common::address_book::{AddressBook, Preference},
-};
+use crate::common::address_book::{AddressBook, Preference};
 
 /// Returns whether both responses could be parsed, after making all decisions that depend on them.
 #[must_use]
@@ -49,7 +46,7 @@ pub fn evaluate(identity: &[u8], view: &[u8]) -> bool {
         tls_server_name: None,
         hosts: HostCommands::default(),
     };
-    let now = clock::now();
+    let now = quorate_clock::now();
     let memory = remember(
         Memory::default(),
         &registration,
@@ -90,7 +87,7 @@ fn observe(identity: &[u8], view: &[u8]) -> Option<Observation> {
     let url = Url::parse("http://10.0.0.1:7000").ok()?;
     let identity: Identity = serde_json::from_slice(identity).ok()?;
     let view: View = serde_json::from_slice(view).ok()?;
-    let answer = probe::read(url.clone(), clock::now(), identity, view);
+    let answer = probe::read(url.clone(), quorate_clock::now(), identity, view);
     let address_book = AddressBook::of_seeds(vec![url.clone()], Preference::Reported);
     let mut memory = ClusterMemory::new(address_book);
     let answers: Vec<NodeResponse> = vec![answer];

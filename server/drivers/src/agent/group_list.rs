@@ -11,7 +11,7 @@ use url::Url;
 use super::probe::api_url;
 use crate::{
     common::wire_text::{bounded, identifier, optional_identifier, optional_sentence},
-    http::{Client, HttpError},
+    http::{Client, RequestError},
 };
 
 #[derive(Debug, Deserialize)]
@@ -20,7 +20,7 @@ pub(super) struct GroupList {
     pub revision: String,
     pub complete: bool,
     #[serde(deserialize_with = "replicas")]
-    groups: Vec<GroupRow>,
+    groups: Vec<ListedGroup>,
     #[serde(deserialize_with = "replicas")]
     gone: Vec<String>,
 }
@@ -34,7 +34,7 @@ where
 }
 
 #[derive(Debug, Deserialize)]
-struct GroupRow {
+struct ListedGroup {
     #[serde(deserialize_with = "identifier")]
     group: String,
     #[serde(deserialize_with = "identifier")]
@@ -81,13 +81,13 @@ impl GroupList {
     pub fn news(self) -> News {
         News {
             complete: self.complete,
-            lines: self.groups.into_iter().map(GroupRow::line).collect(),
+            lines: self.groups.into_iter().map(ListedGroup::line).collect(),
             gone: self.gone,
         }
     }
 }
 
-impl GroupRow {
+impl ListedGroup {
     fn line(self) -> (String, Line) {
         let part = match self.state.as_str() {
             "leader" => Part::Leader,
@@ -119,7 +119,7 @@ pub(super) async fn fetch_groups(
     origin: &Url,
     since: Option<&str>,
     wait: Duration,
-) -> Result<GroupList, HttpError> {
+) -> Result<GroupList, RequestError> {
     let mut url = api_url(origin, "groups");
     if let Some(since) = since {
         url.query_pairs_mut().append_pair("since", since);

@@ -63,7 +63,10 @@ impl ClusterMemory {
 
     /// The addresses whose event streams to follow.
     pub fn to_follow(&self) -> BTreeSet<Url> {
-        let members = self.membership.iter().flat_map(|it| &it.members);
+        let members = self
+            .membership
+            .iter()
+            .flat_map(|membership| &membership.members);
         members
             .filter_map(|member| self.address_book.url_of(member))
             .collect()

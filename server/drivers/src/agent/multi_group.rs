@@ -1,6 +1,9 @@
 //! Polls programs with many Raft groups. Each host reports only what changed since the last poll,
 //! so the cost of a poll depends on the changes, not on the number of groups. Everything is read
 //! from time to time, because a new log index does not change the revision.
+//!
+//! To find hosts, the driver asks for the members of groups that name an unknown
+//! host, or that have more members than hosts report.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,8 +12,8 @@ use std::{
 };
 
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
-use quorate_domain::groups::{GroupTable, Host};
-use quorate_limits::Limit;
+use quorate_domain::groups::{GroupTable, Host, PollCoverage};
+use quorate_limits::{GROUP_HOSTS, GROUP_REPLICAS, Limit};
 use quorate_model::{
     Answer, Capability, Kind, MemberId, NodeReport, Note, Observation, SelfReport, Timestamp,
 };
@@ -20,18 +23,15 @@ use url::Url;
 use super::{
     Agent,
     answers::Identity,
-    download::Source,
+    download::DownloadSource,
     group_list::fetch_groups,
     probe::{GROUP, NodeResponse},
 };
 use crate::{
-    clock,
+    agent::{answers::View, group_list::GroupList, probe, probe::group_url},
     common::{notes::client_certificate, replacement::Replacement},
-    http::{address_of, origin, plain_http},
+    http::{RequestError, address_of, may_follow, origin, plain_http},
 };
-
-mod host_discovery;
-mod host_response;
 
 /// How often everything is read.
 const READ_ALL_EVERY: Duration = Duration::from_secs(30);
@@ -40,7 +40,7 @@ const CHECK_GROUPS_EVERY: Duration = Duration::from_secs(60);
 
 /// What the driver remembers of a program with many groups.
 pub(super) struct MultiGroup {
-    fleet: Arc<RwLock<GroupTable>>,
+    table: Arc<RwLock<GroupTable>>,
     state: Mutex<MultiGroupState>,
 }
 
@@ -52,7 +52,7 @@ struct MultiGroupState {
     full_at: Option<Instant>,
     /// Addresses of hosts, as memberships report them.
     host_addresses: BTreeSet<Url>,
-    hosts: BTreeMap<Url, KnownHost>,
+    hosts: BTreeMap<Url, HostAtAddress>,
     /// Hosts at whose address another one has answered in this poll.
     displaced: BTreeMap<String, Url>,
     /// How many more times to search while a host has not answered at a reported address.
@@ -68,7 +68,7 @@ struct MultiGroupState {
 
 /// What is known about the host at an address.
 #[derive(Clone, Default)]
-struct KnownHost {
+struct HostAtAddress {
     member: Option<String>,
     /// The revision to continue from in the next poll.
     revision: Option<String>,
@@ -81,7 +81,7 @@ struct KnownHost {
 impl MultiGroup {
     pub fn new(lag_warn: u64) -> Self {
         Self {
-            fleet: Arc::new(RwLock::new(GroupTable::new(lag_warn))),
+            table: Arc::new(RwLock::new(GroupTable::new(lag_warn))),
             state: Mutex::default(),
         }
     }
@@ -91,8 +91,8 @@ impl MultiGroup {
     }
 
     /// The groups; `None` for a program with one group.
-    pub fn fleet(&self) -> Option<Arc<RwLock<GroupTable>>> {
-        self.has_many_groups().then(|| Arc::clone(&self.fleet))
+    pub fn table(&self) -> Option<Arc<RwLock<GroupTable>>> {
+        self.has_many_groups().then(|| Arc::clone(&self.table))
     }
 
     /// All addresses where hosts were found.
@@ -102,8 +102,8 @@ impl MultiGroup {
 
     /// The address of a host.
     pub fn url_of(&self, host: &MemberId) -> Option<Url> {
-        let fleet = self.write();
-        let found = fleet.hosts().find(|it| &*it.id == host.as_str())?;
+        let table = self.write();
+        let found = table.hosts().find(|known| &*known.id == host.as_str())?;
         origin(&found.address).ok()
     }
 
@@ -117,13 +117,13 @@ impl MultiGroup {
     ///
     /// # Errors
     /// Why there are none, as a sentence.
-    pub fn snapshot_sources(&self) -> Result<Vec<Source>, String> {
-        let fleet = self.write();
-        let sources = fleet.snapshot_sources().map_err(|group| {
+    pub fn snapshot_sources(&self) -> Result<Vec<DownloadSource>, String> {
+        let table = self.write();
+        let sources = table.snapshot_sources().map_err(|group| {
             format!("No snapshot was saved: no host that responds runs the group {group}.")
         })?;
-        let source = |(host, groups): (&Host, Vec<String>)| -> Result<Source, String> {
-            Ok(Source {
+        let source = |(host, groups): (&Host, Vec<String>)| -> Result<DownloadSource, String> {
+            Ok(DownloadSource {
                 member: MemberId::from(host.id.as_ref()),
                 url: origin(&host.address).map_err(|why| why.to_string())?,
                 groups,
@@ -147,7 +147,7 @@ impl MultiGroup {
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, GroupTable> {
-        self.fleet.write().unwrap_or_else(PoisonError::into_inner)
+        self.table.write().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether the program has many groups. Checked rarely, because most programs never do.
@@ -200,15 +200,31 @@ impl MultiGroup {
             let left = end.saturating_duration_since(Instant::now());
             self.discover(agent, wait.min(left), full).await;
         }
-        let now = clock::now();
+        let now = quorate_clock::now();
         self.record_displaced(now);
-        self.write().settle(full, now);
+        self.write().settle(
+            if full {
+                PollCoverage::Full
+            } else {
+                PollCoverage::Partial
+            },
+            now,
+        );
         agent.followers.follow(self.answering());
         let replacement = self.replacement(agent);
         let mut observation = self.observation(&polled, &replacement, now);
         agent.memory().replacement = replacement;
         observation.nodes = self.hosts(agent, now);
         let notes = &mut observation.notes;
+        let former: Vec<String> = agent
+            .memory()
+            .address_book
+            .former()
+            .iter()
+            .map(address_of)
+            .collect();
+        let former: Vec<&str> = former.iter().map(String::as_str).collect();
+        notes.extend(self.write().former_voter_notes(&former));
         notes.extend(client_certificate(agent.client.connections()));
         observation
     }
@@ -230,7 +246,7 @@ impl MultiGroup {
     /// A report for each host. Its replicas are reported by group.
     fn hosts(&self, agent: &Agent, now: Timestamp) -> Vec<NodeReport> {
         let mut own_reports = self.own_reports();
-        let fleet = self.write();
+        let table = self.write();
         let report = |host: &Host| {
             let url = origin(&host.address).ok()?;
             let mut response: NodeResponse =
@@ -245,7 +261,7 @@ impl MultiGroup {
                 says: own_reports.remove(&*host.id).filter(|_| host.answers()),
             })
         };
-        fleet.hosts().filter_map(report).collect()
+        table.hosts().filter_map(report).collect()
     }
 
     /// What hosts report about themselves that depends on no group, by their names.
@@ -296,7 +312,7 @@ impl MultiGroup {
         let known = state
             .hosts
             .iter()
-            .filter(|(_, it)| it.member.is_some() && !it.alias);
+            .filter(|(_, known)| known.member.is_some() && !known.alias);
         known.map(|(url, _)| url.clone()).collect()
     }
 
@@ -337,5 +353,405 @@ impl MultiGroup {
             notes,
             capabilities: about.map(Identity::capabilities).unwrap_or_default(),
         }
+    }
+}
+
+/// The response from one address.
+struct HostResponse {
+    url: Url,
+    at: Timestamp,
+    result: Result<(Option<Identity>, String, GroupList), RequestError>,
+}
+
+impl MultiGroup {
+    /// Reads the groups of the host at `url`: all of them if `full`, otherwise only the changes.
+    async fn read(&self, agent: &Agent, url: &Url, most: Duration, full: bool) -> HostResponse {
+        let known = self.state().hosts.get(url).cloned().unwrap_or_default();
+        let began = std::time::Instant::now();
+        let wait = agent.timeouts.for_poll(url, most, began);
+        let token = agent.connection.token.as_ref();
+        let since = known.revision.as_deref().filter(|_| !full);
+        let identity = async {
+            match &known.member {
+                Some(member) if !full && !known.silent => Ok((None, member.clone())),
+                _ => probe::identity(&agent.client, token, url, wait)
+                    .await
+                    .map(|identity| (Some(identity.clone()), identity.member)),
+            }
+        };
+        let (identity, group_list) = tokio::join!(
+            identity,
+            fetch_groups(&agent.client, token, url, since, wait)
+        );
+        // Behind a load balancer, two calls may reach two hosts. The list names its own.
+        let identity = identity.map(|(identity, member)| {
+            let list = group_list.as_ref().ok();
+            let other = list
+                .and_then(GroupList::member)
+                .filter(|name| *name != member);
+            let other = other.filter(|other| {
+                list.is_some_and(|list| list.complete) || self.answers_elsewhere(url, other)
+            });
+            let member = other.map_or(member, str::to_owned);
+            (identity, member)
+        });
+        let result = match (identity, group_list) {
+            (Ok((_, member)), Ok(group_list))
+                if member.is_empty() || !group_list.is_of(&member) =>
+            {
+                Err(RequestError::Shape(
+                    "it reports no name, or two different ones".to_owned(),
+                ))
+            }
+            (Ok((identity, member)), Ok(group_list)) => Ok((identity, member, group_list)),
+            (Err(why), _) | (_, Err(why)) => Err(why),
+        };
+        agent
+            .timeouts
+            .record(url, result.is_err() && began.elapsed() >= wait, began);
+        HostResponse {
+            url: url.clone(),
+            at: quorate_clock::now(),
+            result,
+        }
+    }
+
+    fn handle_response(&self, agent: &Agent, response: HostResponse) {
+        self.state().foreign.remove(&response.url);
+        match response.result {
+            Ok((identity, member, group_list)) => {
+                if !self.is_own(agent, &response.url, identity) {
+                    if self.known_host(&response.url).member.is_some() {
+                        let why = RequestError::Shape(
+                            "a member of another cluster responds at this address".to_owned(),
+                        );
+                        self.record_failure(&response.url, response.at, &why);
+                    }
+                } else if self.has_room(&response.url, &member, &group_list) {
+                    self.record_response(&response.url, response.at, &member, group_list);
+                } else if group_list.complete && self.known_host(&response.url).member.is_some() {
+                    // Otherwise its last report would count as current.
+                    let why =
+                        RequestError::Shape("it has more groups than Quorate reads".to_owned());
+                    self.record_failure(&response.url, response.at, &why);
+                }
+            }
+            Err(_) if self.may_be_gone(agent, &response.url) => {}
+            Err(why) => self.record_failure(&response.url, response.at, &why),
+        }
+    }
+
+    /// Whether the program stays within its limits if this response is added.
+    fn has_room(&self, url: &Url, member: &str, group_list: &GroupList) -> bool {
+        if !self.has_room_for_host(url, member) {
+            return false;
+        }
+        let replicas = {
+            let table = self.write();
+            let hosts = table.hosts();
+            let counted = hosts.filter(|host| !group_list.complete || host.id.as_ref() != member);
+            counted.map(Host::replicas).sum::<usize>()
+        };
+        let has_room = replicas + group_list.len() <= GROUP_REPLICAS.most_usize();
+        if !has_room && group_list.complete {
+            self.refuse(url, &GROUP_REPLICAS);
+        } else if !has_room {
+            // The changed groups may be known already. The next poll reads everything to find out.
+            if let Some(known) = self.state().hosts.get_mut(url) {
+                known.revision = None;
+            }
+        }
+        has_room
+    }
+
+    fn has_room_for_host(&self, url: &Url, name: &str) -> bool {
+        let (is_known, hosts) = {
+            let table = self.write();
+            let is_known = table.hosts().any(|host| host.id.as_ref() == name);
+            (is_known, table.hosts().count())
+        };
+        let has_room = is_known || hosts < GROUP_HOSTS.most_usize();
+        if !has_room {
+            self.refuse(url, &GROUP_HOSTS);
+        }
+        has_room
+    }
+
+    /// Records that `url` reports more than Quorate reads.
+    fn refuse(&self, url: &Url, limit: &'static Limit) {
+        limit.count_reached();
+        self.state().refused.insert(address_of(url), limit);
+    }
+
+    /// Whether `url` is only remembered from before the last restart or recovery, and nothing has
+    /// answered there since. Its host may have left long ago, so it does not count as missing.
+    fn may_be_gone(&self, agent: &Agent, url: &Url) -> bool {
+        let reported = {
+            let state = self.state();
+            state.host_addresses.contains(url) || state.hosts.contains_key(url)
+        };
+        let addresses = &agent.memory().address_book;
+        !reported && (addresses.is_only_remembered(url) || addresses.former().contains(url))
+    }
+
+    /// Without a known cluster ID, the first response decides which program this is.
+    fn is_own(&self, agent: &Agent, url: &Url, identity: Option<Identity>) -> bool {
+        let Some(identity) = identity else {
+            return true;
+        };
+        if let Some(theirs) = identity.cluster_id.clone() {
+            let ours = agent
+                .memory()
+                .cluster_id
+                .get_or_insert(theirs.clone())
+                .clone();
+            if ours != theirs {
+                self.state().foreign.insert(url.clone(), theirs);
+                return false;
+            }
+        }
+        let mut state = self.state();
+        state.recoverable.remove(url);
+        if !identity.recovery_command.is_empty() {
+            state.recoverable.insert(url.clone(), identity.clone());
+        }
+        state.about = Some(identity);
+        true
+    }
+
+    fn record_response(&self, url: &Url, at: Timestamp, member: &str, group_list: GroupList) {
+        let address = address_of(url);
+        let before = self
+            .known_host(url)
+            .member
+            .filter(|before| before != member);
+        if let Some(before) = before {
+            let mut state = self.state();
+            state.displaced.insert(before, url.clone());
+            state.search_again();
+        }
+        self.prefer_reported_address(url, member);
+        let alias = self.answers_elsewhere(url, member);
+        let revision = Some(group_list.revision.clone()).filter(|_| !alias);
+        let known = HostAtAddress {
+            member: Some(member.to_owned()),
+            revision,
+            alias,
+            silent: false,
+        };
+        self.state().hosts.insert(url.clone(), known);
+        let mut table = self.write();
+        table.rename(&address, member);
+        if !alias {
+            table.hear(member, &address, at, group_list.news());
+        }
+    }
+
+    /// Ends a poll. A host is missing if another one has taken its address, and it was found nowhere else.
+    fn record_displaced(&self, at: Timestamp) {
+        let displaced = std::mem::take(&mut self.state().displaced);
+        for (host, url) in displaced {
+            if !self.answers_elsewhere(&url, &host) {
+                self.try_other_addresses(&host);
+                let why =
+                    RequestError::Shape("another host now responds at this address".to_owned());
+                self.write()
+                    .miss(&host, &address_of(&url), at, why.answer());
+            }
+        }
+    }
+
+    /// If the hosts report `url`, it replaces seeds that lead to the same host. A seed may be a load balancer,
+    /// which leads to another host the next time.
+    fn prefer_reported_address(&self, url: &Url, member: &str) {
+        let state = &mut *self.state();
+        if !state.host_addresses.contains(url) {
+            return;
+        }
+        for (other, known) in &mut state.hosts {
+            if !state.host_addresses.contains(other) && known.member.as_deref() == Some(member) {
+                (known.alias, known.revision) = (true, None);
+            }
+        }
+    }
+
+    /// Records a failed call. The host's last data stay, and the next response continues from
+    /// there.
+    fn record_failure(&self, url: &Url, at: Timestamp, why: &RequestError) {
+        let address = address_of(url);
+        let mut known = self.known_host(url);
+        let name = known.member.clone().unwrap_or_else(|| address.clone());
+        known.silent = true;
+        if matches!(why, RequestError::Shape(_)) {
+            // Another host may answer there now.
+            known.member = None;
+            known.revision = None;
+        }
+        self.state().hosts.insert(url.clone(), known);
+        if !self.answers_elsewhere(url, &name) {
+            self.try_other_addresses(&name);
+            if self.has_room_for_host(url, &name) {
+                self.write().miss(&name, &address, at, why.answer());
+            }
+        }
+    }
+
+    /// Makes the next poll try the other addresses of this host again.
+    fn try_other_addresses(&self, host: &str) {
+        for other in self.state().hosts.values_mut() {
+            other.alias &= other.member.as_deref() != Some(host);
+        }
+    }
+
+    fn known_host(&self, url: &Url) -> HostAtAddress {
+        self.state().hosts.get(url).cloned().unwrap_or_default()
+    }
+
+    fn answers_elsewhere(&self, url: &Url, member: &str) -> bool {
+        let state = self.state();
+        let mut others = state.hosts.iter().filter(|(other, _)| *other != url);
+        others.any(|(_, known)| {
+            known.member.as_deref() == Some(member) && !known.alias && !known.silent
+        })
+    }
+}
+
+/// How many groups each poll asks for their members, to find hosts.
+const MAX_GROUP_QUERIES: usize = 8;
+/// A host that has just started knows only some addresses. But an agent may also have none to report.
+const SEARCHES: u8 = 10;
+
+impl MultiGroup {
+    /// Asks some groups for their members, to find the addresses of other hosts.
+    async fn discover(&self, agent: &Agent, wait: Duration, full: bool) {
+        let mut wanted: Vec<(Arc<str>, Arc<str>)> = Vec::new();
+        let hosts = self.write().hosts().count();
+        let is_searching = self.state().is_search_due(hosts);
+        {
+            let mut table = self.write();
+            // Evaluates the new data, so that unknown hosts appear in `strangers`.
+            table.settle(PollCoverage::Partial, quorate_clock::now());
+            wanted.extend(table.strangers(MAX_GROUP_QUERIES / 2));
+            wanted.extend(table.take_incomplete(MAX_GROUP_QUERIES / 4));
+            if full || is_searching {
+                let hosts: Vec<Arc<str>> = table.hosts().map(|host| Arc::clone(&host.id)).collect();
+                for host in hosts {
+                    let some = table.sample(&host, 2).into_iter();
+                    wanted.extend(some.map(|group| (Arc::clone(&host), group)));
+                }
+            }
+        }
+        let queries = wanted.iter().filter_map(|(host, group)| {
+            let state = self.state();
+            let mut of = state.hosts.iter();
+            let (url, _) = of.find(|(_, known)| known.member.as_deref() == Some(host))?;
+            Some((url.clone(), group_url(url, group, None)))
+        });
+        let queries: Vec<(Url, Url)> = queries.take(MAX_GROUP_QUERIES).collect();
+        let answers = queries.iter().map(|(source, url)| async {
+            let call = agent.client.get(url).within(wait);
+            let view: Result<View, RequestError> =
+                call.bearer(agent.connection.token.as_ref()).json().await;
+            (source.clone(), view)
+        });
+        let answers = join_all(answers).await;
+        // A search gets only the rest of a poll's time. If timeouts counted, a few slow polls would
+        // use up all searches.
+        let has_result = answers.iter().any(|(_, view)| {
+            !matches!(
+                view,
+                Err(RequestError::TimedOut(_) | RequestError::ConnectTimedOut(_))
+            )
+        });
+        if is_searching && has_result {
+            self.state().count_search();
+        }
+        for (source, view) in answers {
+            let Some(membership) = view.ok().and_then(|view| view.membership()) else {
+                continue;
+            };
+            let reported = membership.members.iter().filter_map(|member| {
+                let url = origin(member.api_address.as_deref()?).ok()?;
+                may_follow(&source, &url).then_some(url)
+            });
+            let reported: Vec<Url> = reported.collect();
+            if !self.state().add_host_addresses(reported) {
+                self.refuse(&source, &GROUP_HOSTS);
+            }
+        }
+    }
+}
+
+impl MultiGroupState {
+    /// Makes the next polls search for the addresses that are missing.
+    const fn search_again(&mut self) {
+        self.searches_left = SEARCHES;
+    }
+
+    const fn count_search(&mut self) {
+        self.searches_left = self.searches_left.saturating_sub(1);
+    }
+
+    /// Whether to search now for the address of one of this many hosts.
+    fn is_search_due(&self, hosts: usize) -> bool {
+        let found = self
+            .host_addresses
+            .iter()
+            .filter_map(|url| self.hosts.get(url)?.member.as_ref());
+        self.searches_left > 0 && found.collect::<BTreeSet<_>>().len() < hosts
+    }
+
+    /// Adds addresses of hosts. At the limit, they replace addresses where no host answers. Returns
+    /// false if there is no room.
+    fn add_host_addresses(&mut self, reported: Vec<Url>) -> bool {
+        for url in reported {
+            if self.host_addresses.contains(&url) {
+                continue;
+            }
+            if self.host_addresses.len() >= GROUP_HOSTS.most_usize() {
+                let answers = |url: &Url| {
+                    let known = self.hosts.get(url);
+                    known.is_some_and(|known| known.member.is_some() && !known.silent)
+                };
+                let Some(silent) = self
+                    .host_addresses
+                    .iter()
+                    .find(|url| !answers(url))
+                    .cloned()
+                else {
+                    return false;
+                };
+                self.host_addresses.remove(&silent);
+                self.hosts.remove(&silent);
+            }
+            // The host may have answered at a seed first. Poll this address again, so that it
+            // replaces the seed, which may be a load balancer.
+            if let Some(known) = self.hosts.get_mut(&url) {
+                known.alias = false;
+            }
+            self.host_addresses.insert(url);
+        }
+        true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::{HostAtAddress, MultiGroupState, Url};
+
+    #[test]
+    fn polls_alias_again_when_hosts_report_it() {
+        let own = Url::parse("http://10.0.0.1:7000").unwrap();
+        let alias = HostAtAddress {
+            member: Some("host-1".to_owned()),
+            alias: true,
+            ..HostAtAddress::default()
+        };
+        let mut state = MultiGroupState::default();
+        state.hosts.insert(own.clone(), alias);
+        assert!(state.add_host_addresses(vec![own.clone()]));
+        assert!(!state.hosts[&own].alias);
     }
 }

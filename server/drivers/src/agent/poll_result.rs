@@ -12,12 +12,9 @@ use super::{
     memory::{ClusterMemory, membership_source},
     probe::NodeResponse,
 };
-use crate::{
-    clock,
-    common::{
-        history::{former_voters, leading_node, several_leaders},
-        notes::{about_addresses, quote_member_errors},
-    },
+use crate::common::{
+    lineage::{former_voters, leading_node, several_leaders},
+    notes::{about_addresses, quote_member_errors},
 };
 
 pub(super) fn build_observation(
@@ -34,9 +31,12 @@ pub(super) fn build_observation(
         memory.learn_membership(membership.clone(), &membership_source.url);
     }
     let mut membership = memory.membership.clone();
-    for member in membership.iter_mut().flat_map(|it| &mut it.members) {
+    for member in membership
+        .iter_mut()
+        .flat_map(|membership| &mut membership.members)
+    {
         let response = response_of(memory, &member.id, responses);
-        member.zone = response.and_then(|it| it.reported.view.as_ref()?.zone.clone());
+        member.zone = response.and_then(|response| response.reported.view.as_ref()?.zone.clone());
     }
     let leader = membership_source.filter(|response| {
         response
@@ -51,7 +51,10 @@ pub(super) fn build_observation(
     let former = memory.address_book.former();
     let cluster_id = memory.address_book.former_cluster_id();
     let cluster_id = cluster_id.or(memory.cluster_id.as_deref());
-    notes.extend(former_voters(responses.values(), former, cluster_id));
+    let with_evidence = responses
+        .values()
+        .filter(|response| !is_stopped_without_members(response));
+    notes.extend(former_voters(with_evidence, former, cluster_id));
     notes.extend(several_leaders(responses.values().filter_map(|node| {
         let view = node
             .reported
@@ -77,7 +80,7 @@ pub(super) fn build_observation(
         kind: Kind::Agent,
         program: memory.program.clone(),
         version: memory.version.clone(),
-        taken_at: clock::now(),
+        taken_at: quorate_clock::now(),
         membership_remembered: reported.is_none() && membership.is_some(),
         membership,
         nodes,
@@ -92,9 +95,18 @@ pub(super) fn build_observation(
     observation
 }
 
+/// An emptied Dragonboat host reports its removed replica like this. That is no evidence of data, and must
+/// not keep the host from joining again.
+fn is_stopped_without_members(response: &NodeResponse) -> bool {
+    let view = response.reported.view.as_ref();
+    view.is_some_and(|view| view.state == "stopped" && view.membership.members.is_empty())
+}
+
 /// The protocol allows indexes to be `null`.
 fn missing_indexes(ours: &[&NodeResponse]) -> Option<Note> {
-    let mut views = ours.iter().filter_map(|it| it.reported.view.as_ref());
+    let mut views = ours
+        .iter()
+        .filter_map(|response| response.reported.view.as_ref());
     let is_missing = views.any(super::answers::View::lacks_index);
     is_missing.then(|| Note::EvidenceMissing {
         what: "whether each voter stores new entries".to_owned(),
@@ -147,12 +159,12 @@ fn response_of<'a>(
     id: &MemberId,
     responses: &'a BTreeMap<Url, NodeResponse>,
 ) -> Option<&'a NodeResponse> {
-    let is_it = |response: &&NodeResponse| response.id() == Some(id) && memory.is_own(response);
+    let is_member = |response: &&NodeResponse| response.id() == Some(id) && memory.is_own(response);
     let at_own_address = memory.url_of(id).and_then(|url| responses.get(&url));
     // The member's own address takes priority: two processes may claim the same ID.
     at_own_address
-        .filter(is_it)
-        .or_else(|| responses.values().find(is_it))
+        .filter(is_member)
+        .or_else(|| responses.values().find(is_member))
 }
 
 fn report(
@@ -188,7 +200,7 @@ fn report(
             asked: None,
             answer: Answer::NotAsked,
             response: ResponseDetails::default(),
-            at: clock::now(),
+            at: quorate_clock::now(),
             says: None,
         },
     }
@@ -281,7 +293,8 @@ fn differing(
     // A member without data has no membership, and an issue of its own.
     let started = ours.iter().filter(|response| response.answered());
     let differ = started.filter_map(|response| {
-        let (id, own_revision) = (response.id()?.clone(), revision(response)?);
+        let id = response.id()?.clone();
+        let own_revision = revision(response)?;
         (own_revision != right && members.member(&id).is_some()).then_some((id, own_revision))
     });
     let differ: BTreeMap<MemberId, Revision> = differ.collect();

@@ -7,9 +7,8 @@ use url::Url;
 
 use super::answers::{Identity, PROTOCOL, View};
 use crate::{
-    clock,
     common::node,
-    http::{Client, HttpError},
+    http::{Client, RequestError},
 };
 
 /// The name of the group in a program with only one.
@@ -55,7 +54,7 @@ pub(super) async fn identity(
     token: Option<&Secret>,
     url: &Url,
     wait: Duration,
-) -> Result<Identity, HttpError> {
+) -> Result<Identity, RequestError> {
     let call = client
         .get(&api_url(url, "identity"))
         .for_pulse()
@@ -65,7 +64,7 @@ pub(super) async fn identity(
         return Ok(identity);
     }
     let Identity { protocol, .. } = identity;
-    Err(HttpError::Shape(format!(
+    Err(RequestError::Shape(format!(
         "agent protocol version {protocol} instead of {PROTOCOL}"
     )))
 }
@@ -81,17 +80,17 @@ pub(super) async fn probe_node(
     let group = group_url(&url, group, None);
     let view = async {
         let call = client.get(&group).for_pulse().within(wait);
-        let view: Result<View, HttpError> = call.bearer(token).json().await;
-        (view, clock::now())
+        let view: Result<View, RequestError> = call.bearer(token).json().await;
+        (view, quorate_clock::now())
     };
     let (identity, (view, at)) = tokio::join!(identity(client, token, &url, wait), view);
     match (identity, view) {
         (Ok(identity), Ok(view)) => read(url, at, identity, view),
-        (Err(HttpError::Status { status: 404, .. }), _) => {
+        (Err(RequestError::Status { status: 404, .. }), _) => {
             let why = "there is no agent at this port; it may use another port than the program";
             NodeResponse::new(url, None, Answer::InvalidResponse(why.to_owned()))
         }
-        (Ok(_), Err(HttpError::Status { status: 404, .. })) => {
+        (Ok(_), Err(RequestError::Status { status: 404, .. })) => {
             let why = "the program does not have this group";
             NodeResponse::new(url, None, Answer::InvalidResponse(why.to_owned()))
         }
@@ -115,7 +114,7 @@ pub(super) fn read(url: Url, at: Timestamp, identity: Identity, view: View) -> N
         identity
     };
     if view.member.is_empty() || identity.member != view.member {
-        let why = HttpError::Shape("it reports no name, or two different ones".to_owned());
+        let why = RequestError::Shape("it reports no name, or two different ones".to_owned());
         return NodeResponse::no_answer(url, None, &why);
     }
     if let Err(why) = view.validate() {

@@ -4,6 +4,7 @@
 use std::{sync::PoisonError, time::Duration};
 
 use quorate_domain::groups::GroupTable;
+use quorate_driver_api::{Applied, Depth, Driver, Exchange, Receipt};
 use quorate_model::{Class, MemberId, NodeProbe, NodeState, Observation};
 use serde_json::json;
 use url::Url;
@@ -15,9 +16,8 @@ use super::{
     probe::{self, group_url},
 };
 use crate::{
-    Applied, Depth, Driver, Exchange, Receipt, clock,
-    common::recovery::{self, node_probe},
-    http::{HttpError, origin},
+    common::{recovery, recovery::node_probe},
+    http::{RequestError, origin},
 };
 
 /// The classes of groups that take no writes, as far as Quorate can see.
@@ -40,7 +40,7 @@ impl Agent {
         );
         let (identity, view) = match (identity, view) {
             (Ok(identity), Ok(view)) => (identity, view),
-            (Ok(identity), Err(HttpError::Status { status: 404, .. })) => {
+            (Ok(identity), Err(RequestError::Status { status: 404, .. })) => {
                 let has_groups = match self.multi_group {
                     Some(_) => {
                         let groups = fetch_groups(&self.client, token, url, None, wait).await;
@@ -65,17 +65,20 @@ impl Agent {
             }
         };
         let recoveries = identity.recoveries.clone();
-        let response = probe::read(url.clone(), clock::now(), identity, view);
+        let response = probe::read(url.clone(), quorate_clock::now(), identity, view);
         let mut node = NodeProbe {
             recoveries,
             ..node_probe(&response)?
         };
         if let Some(view) = &response.reported.view {
             // A former leader names itself for a while.
-            let named = view.leader.clone().filter(|it| *it != view.member);
+            let named = view.leader.clone().filter(|leader| *leader != view.member);
             let itself = view.is_leader().then(|| view.member.clone());
             node.leader = itself.or(named).map(MemberId);
-            node.members = view.membership().map(|it| it.members).unwrap_or_default();
+            node.members = view
+                .membership()
+                .map(|membership| membership.members)
+                .unwrap_or_default();
             node.index = view.last_index;
         }
         Some(node)
@@ -87,9 +90,9 @@ impl Agent {
 
     async fn verify_once(&self) -> Result<Receipt, String> {
         let wait = self.connection.status_timeout;
-        let observation = self.observe(wait * 3).await;
-        if let Some(fleet) = self.groups() {
-            return verify_groups(&fleet.read().unwrap_or_else(PoisonError::into_inner));
+        let observation = self.poll_members(Depth::Complete, wait * 3).await;
+        if let Some(table) = self.groups() {
+            return verify_groups(&table.read().unwrap_or_else(PoisonError::into_inner));
         }
         let no_leader = "No member leads with a majority.";
         let (url, stored) = leader(&observation).ok_or(no_leader)?;
@@ -121,16 +124,16 @@ fn leader(observation: &Observation) -> Option<(Url, Option<u64>)> {
     Some((origin(node.asked.as_deref()?).ok()?, status.last_index))
 }
 
-fn verify_groups(fleet: &GroupTable) -> Result<Receipt, String> {
-    if fleet.total() == 0 {
+fn verify_groups(table: &GroupTable) -> Result<Receipt, String> {
+    if table.total() == 0 {
         return Err("No host reports a group.".to_owned());
     }
     let mut classes = WITHOUT_LEADER.into_iter();
-    if let Some(group) = classes.find_map(|class| fleet.some(class).next()) {
+    if let Some(group) = classes.find_map(|class| table.some(class).next()) {
         return Err(format!("The group {group} has no leader."));
     }
     let note = "Agents take no test write. In each group, a majority follows the leader.";
-    Ok(receipt(json!({ "groups": fleet.total() }), note))
+    Ok(receipt(json!({ "groups": table.total() }), note))
 }
 
 fn receipt(received: serde_json::Value, note: &str) -> Receipt {

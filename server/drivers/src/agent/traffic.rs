@@ -30,8 +30,10 @@ impl TrafficView {
     fn report_of(self, member: &MemberId) -> Option<TrafficReport> {
         let instance = self.instance;
         let since_start = |counts| RequestReading::SinceStart { counts, instance };
-        let peers = self.progress.into_iter();
-        let times = peers.filter_map(|(id, peer)| Some((MemberId(id), peer.round_trip_us?)));
+        let times = self
+            .progress
+            .into_iter()
+            .filter_map(|(id, peer)| Some((MemberId(id), peer.round_trip_us?)));
         let report = TrafficReport {
             requests: self.requests.map(since_start),
             round_trips_us: times.collect(),
@@ -46,14 +48,17 @@ impl Agent {
         if self
             .multi_group
             .as_ref()
-            .is_some_and(|it| it.has_many_groups())
+            .is_some_and(|multi_group| multi_group.has_many_groups())
         {
             return Vec::new();
         }
         let memory = self.memory();
-        let members = memory.membership.iter().flat_map(|it| &it.members);
+        let members = memory
+            .membership
+            .iter()
+            .flat_map(|membership| &membership.members);
         members
-            .filter_map(|it| Some((it.id.clone(), memory.address_book.url_of(it)?)))
+            .filter_map(|member| Some((member.id.clone(), memory.address_book.url_of(member)?)))
             .collect()
     }
 

@@ -11,11 +11,12 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_driver_api::Depth;
 use quorate_model::{Answer, MemberId};
 use url::Url;
 
 use super::{node::NodeResponse, silent_nodes::SilentNodes};
-use crate::{Depth, http::HttpError};
+use crate::http::RequestError;
 
 /// Timeout for an address whose last call timed out.
 const SHORT_TIMEOUT: Duration = Duration::from_millis(250);
@@ -52,7 +53,7 @@ impl AdaptiveTimeout {
         let response = match tokio::time::timeout(wait, probe(wait)).await {
             Ok(response) => response,
             Err(_) => {
-                let why = HttpError::TimedOut(wait);
+                let why = RequestError::TimedOut(wait);
                 NodeResponse::no_answer(url.clone(), expected.cloned(), &why)
             }
         };

@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_driver_api::{MemberAddresses, PollContext};
 use quorate_model::{Member, MemberId, Membership};
 use url::Url;
 
 use super::recent::Recent;
-use crate::{ConnectError, Connection, discovery::MemberAddresses, http};
+use crate::{ConnectError, ConnectionSettings, http};
 
 /// How many members with reported addresses are stored. Some clusters also report former members.
 const MOST: usize = 1_000;
@@ -54,7 +55,7 @@ impl AddressBook {
     /// # Errors
     /// If a seed is not an address.
     pub(crate) fn new(
-        connection: &Connection,
+        connection: &ConnectionSettings,
         preference: Preference,
     ) -> Result<Self, ConnectError> {
         let seeds = connection.seeds.iter().map(|seed| http::origin(seed));
@@ -88,19 +89,23 @@ impl AddressBook {
         &self.seeds
     }
 
-    /// Replaces the seeds; learned addresses stay.
-    pub(crate) fn set_seeds(&mut self, seeds: &[Url]) {
-        self.seeds = seeds.to_vec();
-    }
-
-    /// Replaces the addresses where members answered before Quorate was restarted.
-    pub(crate) fn set_remembered(&mut self, addresses: &[Url]) {
-        self.remembered = addresses.to_vec();
+    /// Takes the addresses of a poll's caller; learned addresses stay. Returns whether the seeds or the
+    /// remembered addresses were replaced.
+    pub(crate) fn update_from(&mut self, context: &PollContext) -> bool {
+        self.recall(&context.addresses);
+        let new_seeds = context.seeds.as_ref().filter(|seeds| **seeds != self.seeds);
+        if let Some(seeds) = new_seeds {
+            self.seeds.clone_from(seeds);
+        }
+        if let Some(fallback) = &context.fallback {
+            self.remembered.clone_from(fallback);
+        }
+        new_seeds.is_some() || context.fallback.is_some()
     }
 
     /// Takes over where each member answered an earlier driver. Only the first call counts: later
     /// addresses come from this driver's own polls.
-    pub(crate) fn recall(&mut self, addresses: &MemberAddresses) {
+    fn recall(&mut self, addresses: &MemberAddresses) {
         self.saved.get_or_insert_with(|| addresses.by_member());
     }
 

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
 #[derive(Default)]
-pub(crate) struct Background<T>(watch::Sender<State<T>>);
+pub(crate) struct Background<T>(watch::Sender<BackgroundState<T>>);
 
 #[derive(Default)]
-struct State<T> {
+struct BackgroundState<T> {
     value: T,
     is_running: bool,
     /// When the reading of `value` began, and how long it took.
@@ -41,10 +41,12 @@ impl<T: Clone + Send + Sync + 'static> Background<T> {
         if !is_due {
             return false;
         }
-        let (sender, began, reading) = (self.0.clone(), Instant::now(), read(self.value()));
+        let sender = self.0.clone();
+        let began = Instant::now();
+        let reading = read(self.value());
         tokio::spawn(async move {
             let value = reading.await;
-            sender.send_replace(State {
+            sender.send_replace(BackgroundState {
                 value,
                 is_running: false,
                 began: Some(began),

@@ -1,7 +1,9 @@
-//! Builds the lines of [`Driver::diagnose`](crate::Driver::diagnose). A problem that a poll shows is an
+//! Builds the lines of [`Driver::diagnose`](quorate_driver_api::Driver::diagnose). A problem that a poll shows is an
 //! issue, and has no line here.
 
-use crate::{Diagnosis, http::HttpError};
+use quorate_driver_api::Diagnosis;
+
+use crate::http::RequestError;
 
 pub(crate) fn fine(code: &str, text: impl Into<String>) -> Diagnosis {
     Diagnosis {
@@ -13,7 +15,7 @@ pub(crate) fn fine(code: &str, text: impl Into<String>) -> Diagnosis {
     }
 }
 
-pub(crate) fn problem(code: &str, text: impl Into<String>, hint: &str) -> Diagnosis {
+pub(crate) fn failed(code: &str, text: impl Into<String>, hint: &str) -> Diagnosis {
     Diagnosis {
         ok: false,
         code: code.to_owned(),
@@ -24,6 +26,6 @@ pub(crate) fn problem(code: &str, text: impl Into<String>, hint: &str) -> Diagno
 }
 
 /// A seed at `address` that cannot be reached.
-pub(crate) fn http_error(address: &str, why: &HttpError) -> Diagnosis {
-    problem(why.code(), format!("{address}: {why}."), why.hint())
+pub(crate) fn http_error(address: &str, why: &RequestError) -> Diagnosis {
+    failed(why.code(), format!("{address}: {why}."), why.hint())
 }

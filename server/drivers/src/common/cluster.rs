@@ -14,7 +14,7 @@ use super::{
     address_book::{AddressBook, Preference},
     replacement::{Replacement, Successor},
 };
-use crate::{ConnectError, Connection};
+use crate::{ConnectError, ConnectionSettings};
 
 /// The cluster of one driver. `M` is what only this backend remembers.
 pub(crate) struct Cluster<M> {
@@ -23,11 +23,11 @@ pub(crate) struct Cluster<M> {
     /// Timeout for a change.
     pub change_timeout: Duration,
     pub timeouts: AdaptiveTimeout,
-    state: Mutex<ClusterState<M>>,
+    state: Mutex<PolledState<M>>,
 }
 
 /// State kept between polls.
-pub(crate) struct ClusterState<M> {
+pub(crate) struct PolledState<M> {
     pub address_book: AddressBook,
     /// The last reported membership.
     pub membership: Option<Membership>,
@@ -48,11 +48,11 @@ impl<M> Cluster<M> {
     /// # Errors
     /// If a seed is not an address.
     pub(crate) fn new(
-        connection: &Connection,
+        connection: &ConnectionSettings,
         preference: Preference,
         memory: M,
     ) -> Result<Self, ConnectError> {
-        let state = ClusterState {
+        let state = PolledState {
             address_book: AddressBook::new(connection, preference)?,
             membership: None,
             cluster_id: connection.cluster_id.clone(),
@@ -71,7 +71,7 @@ impl<M> Cluster<M> {
     }
 
     /// Never hold the lock across an await.
-    pub(crate) fn state(&self) -> MutexGuard<'_, ClusterState<M>> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, PolledState<M>> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -82,7 +82,7 @@ impl<M> Cluster<M> {
     }
 }
 
-impl<M> ClusterState<M> {
+impl<M> PolledState<M> {
     /// Forgets the members, to continue with another cluster.
     pub(crate) fn continue_with(&mut self, successor: Successor) {
         self.cluster_id = successor.cluster_id;
@@ -123,9 +123,12 @@ impl<M> ClusterState<M> {
 
     /// The members whose API address answered the last poll.
     pub(crate) fn answering_members(&self) -> Vec<(MemberId, Url)> {
-        let members = self.membership.iter().flat_map(|it| &it.members);
+        let members = self
+            .membership
+            .iter()
+            .flat_map(|membership| &membership.members);
         members
-            .filter_map(|it| Some((it.id.clone(), self.address_book.url_of(it)?)))
+            .filter_map(|member| Some((member.id.clone(), self.address_book.url_of(member)?)))
             .filter(|(_, url)| self.answered.contains(url))
             .collect()
     }

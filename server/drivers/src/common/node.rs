@@ -7,10 +7,7 @@ use quorate_model::{
 };
 use url::Url;
 
-use crate::{
-    clock,
-    http::{HttpError, ServerFacts, address_of},
-};
+use crate::http::{RequestError, ServerFacts, address_of};
 
 /// The response from one address. `S` is what the backend's nodes report.
 #[derive(Clone, Debug)]
@@ -73,13 +70,13 @@ impl<S: Default> NodeResponse<S> {
             cluster_id: None,
             answer,
             response: ResponseDetails::default(),
-            at: clock::now(),
+            at: quorate_clock::now(),
             reported: S::default(),
         }
     }
 
     /// For an address that sent no complete response in time.
-    pub(crate) fn no_answer(url: Url, expected: Option<MemberId>, why: &HttpError) -> Self {
+    pub(crate) fn no_answer(url: Url, expected: Option<MemberId>, why: &RequestError) -> Self {
         let mut response = Self::new(url, expected, why.answer());
         response.response.status = why.response_status();
         response

@@ -4,83 +4,16 @@ use std::collections::BTreeMap;
 
 use quorate_model::{
     Answer, LeadingNode, Member, MemberId, Membership, NodeReport, Note, Observation,
-    ResponseDetails, ResponseStatus, Timestamp,
+    ResponseDetails, ResponseStatus,
 };
 
 use super::{
-    backend::{Backend, Node, State},
-    history::{former_voters, leading_node, several_leaders},
+    backend::{Backend, Node, Poll, State},
+    lineage::{former_voters, leading_node, several_leaders},
     node::{NodeResponse, NodeStatus, differing_members, find_leader, own},
     notes::{about_addresses, client_certificate, views_differ},
 };
-use crate::{clock, http::address_of};
-
-/// Everything that one poll has collected.
-pub(crate) struct Poll<'a, B: Backend> {
-    pub responses: &'a [Node<B>],
-    /// The responses without those of other clusters.
-    pub own: &'a [&'a Node<B>],
-    pub leader: Option<&'a Node<B>>,
-    pub details: Option<&'a B::LeaderDetails>,
-    pub state: &'a State<B>,
-    /// The reported membership, else the remembered one, with API addresses.
-    pub membership: Option<&'a Membership>,
-    pub now: Timestamp,
-}
-
-impl<B: Backend> Poll<'_, B> {
-    /// The ID of the leader.
-    pub(crate) fn leader_id(&self) -> Option<&MemberId> {
-        self.leader.and_then(NodeResponse::id)
-    }
-
-    /// The members of the current membership.
-    pub(crate) fn members(&self) -> &[Member] {
-        self.membership.map_or(&[], |found| &found.members)
-    }
-
-    /// The member whose API address the node has.
-    pub(crate) fn member_at_address(&self, node: &Node<B>) -> Option<&MemberId> {
-        let address_book = &self.state.address_book;
-        let mut members = self.members().iter();
-        let at = members.find(|member| address_book.url_of(member).as_ref() == Some(&node.url));
-        at.map(|member| &member.id)
-    }
-
-    /// The confirmed ID of a node, else that of the member at its address. `None` if nothing answers
-    /// there and no member should.
-    pub(crate) fn known_identity(&self, node: &Node<B>) -> Option<MemberId> {
-        let Some(membership) = self.membership else {
-            let address = || MemberId(node.address());
-            return Some(node.id().cloned().unwrap_or_else(address));
-        };
-        let at_address = || self.member_at_address(node);
-        let id = node
-            .confirmed_id
-            .as_ref()
-            .or_else(|| at_address().filter(|_| !B::Status::is_forwarded(node)))
-            .or(node.expected.as_ref())?;
-        let silent = matches!(node.answer, Answer::Silent(_));
-        (!silent || membership.member(id).is_some()).then(|| id.clone())
-    }
-
-    /// If exactly one member has no known address and exactly one node is unidentified, they belong
-    /// together. Returns the member if that node is `node`.
-    pub(crate) fn last_unknown(
-        &self,
-        node: &Node<B>,
-        is_unidentified: impl Fn(&Node<B>) -> bool,
-    ) -> Option<MemberId> {
-        let answers = |id: &MemberId| self.own.iter().any(|other| other.id() == Some(id));
-        let mut members = self.members().iter().filter(|member| {
-            self.state.address_book.url_of(member).is_none() && !answers(&member.id)
-        });
-        let mut nodes = self.own.iter().filter(|other| is_unidentified(other));
-        let member = members.next().filter(|_| members.next().is_none())?;
-        let only = nodes.next().filter(|_| nodes.next().is_none())?;
-        (only.url == node.url).then(|| member.id.clone())
-    }
-}
+use crate::http::address_of;
 
 pub(super) fn build<B: Backend>(
     backend: &B,
@@ -102,7 +35,7 @@ pub(super) fn build<B: Backend>(
         details,
         state,
         membership: membership.as_ref(),
-        now: clock::now(),
+        now: quorate_clock::now(),
     };
     let mut observation = Observation {
         kind: backend.kind(),
@@ -246,10 +179,10 @@ fn notes<B: Backend>(backend: &B, poll: &Poll<'_, B>) -> Vec<Note> {
 /// The claim of a node to lead, under its ID or its Raft address.
 fn claim<B: Backend>(poll: &Poll<'_, B>, node: &Node<B>) -> Option<LeadingNode> {
     let name = B::Status::leads_as(node)?;
-    let is_it = |it: &&Member| it.id.as_str() == name || it.address == name;
+    let is_named = |member: &&Member| member.id.as_str() == name || member.address == name;
     let index = B::Status::position(node).and_then(|position| position.index);
     if let Some(own) = B::Status::membership(node).filter(|_| node.answered()) {
-        return leading_node(node, &own.voters().find(is_it)?.id, &own, index);
+        return leading_node(node, &own.voters().find(is_named)?.id, &own, index);
     }
     // A cluster that was initialized again rejects the credential of the known one.
     let is_foreign = node.cluster_id.is_some() && node.cluster_id != poll.state.cluster_id;
@@ -259,7 +192,7 @@ fn claim<B: Backend>(poll: &Poll<'_, B>, node: &Node<B>) -> Option<LeadingNode> 
         member: poll
             .members()
             .iter()
-            .find(is_it)
+            .find(is_named)
             .filter(|_| is_foreign)?
             .clone(),
         voters: Vec::new(),
@@ -269,8 +202,9 @@ fn claim<B: Backend>(poll: &Poll<'_, B>, node: &Node<B>) -> Option<LeadingNode> 
 
 fn two_clusters<B: Backend>(poll: &Poll<'_, B>) -> Option<Note> {
     let with_id = || {
-        let responses = poll.responses.iter();
-        responses.filter(|node| node.cluster_id.is_some())
+        poll.responses
+            .iter()
+            .filter(|node| node.cluster_id.is_some())
     };
     let polled = poll.state.cluster_id.as_ref();
     let strange = with_id().any(|node| node.cluster_id.as_ref() != polled);

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
+use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotReceipt};
 use quorate_model::MemberId;
 use serde_json::{Value, json};
 
 use crate::{
-    Applied, Exchange, Receipt, SnapshotReceipt,
-    http::{HttpError, Reply},
+    http::{Reply, RequestError},
     snapshot::Verified,
 };
 
@@ -27,7 +27,8 @@ type Seal = (String, Option<u64>);
 pub(crate) fn snapshot_saved(
     exchange: Exchange,
     verified: Verified,
-    (member, seal): (MemberId, Option<Seal>),
+    member: MemberId,
+    seal: Option<Seal>,
     file: &Path,
 ) -> Applied {
     let (seal, seal_threshold) = seal.unzip();
@@ -70,7 +71,7 @@ pub(crate) fn leader_unknown() -> Applied {
 }
 
 /// The result of a call without a complete response: unknown if the request may have arrived.
-pub(crate) fn interpret_error(sent: Value, why: &HttpError) -> Applied {
+pub(crate) fn interpret_error(sent: Value, why: &RequestError) -> Applied {
     let received = json!({ "problem": why.to_string() });
     let exchange = Exchange { sent, received };
     if why.was_sent() {

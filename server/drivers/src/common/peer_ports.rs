@@ -36,7 +36,7 @@ struct PeerPort {
 impl PeerPort {
     fn is_due(&self) -> bool {
         let period = match self.expires {
-            Some(at) if at <= crate::clock::now() => READ_ENDED_EVERY,
+            Some(at) if at <= quorate_clock::now() => READ_ENDED_EVERY,
             Some(at) if ends_soon(at) => READ_ENDING_EVERY,
             _ => READ_EVERY,
         };
@@ -48,8 +48,15 @@ impl PeerPorts {
     /// Adds the known ends to the reports, and starts the handshakes that are due.
     pub(crate) fn update(&mut self, connections: &Connections, observation: &mut Observation) {
         let mut known = std::mem::take(&mut self.0);
-        for member in observation.membership.iter().flat_map(|it| &it.members) {
-            let node = observation.nodes.iter_mut().find(|it| it.id == member.id);
+        for member in observation
+            .membership
+            .iter()
+            .flat_map(|membership| &membership.members)
+        {
+            let node = observation
+                .nodes
+                .iter_mut()
+                .find(|node| node.id == member.id);
             let (Some(node), Some((url, protocol))) = (node, tls_address(&member.address)) else {
                 continue;
             };
@@ -61,7 +68,8 @@ impl PeerPorts {
             } else if port.is_due() {
                 port.read_at = Some(Instant::now());
                 port.newest = Arc::default();
-                let (connections, newest) = (connections.clone(), Arc::clone(&port.newest));
+                let connections = connections.clone();
+                let newest = Arc::clone(&port.newest);
                 tokio::spawn(async move {
                     let expires = connections.certificate_end_at(&url, protocol).await;
                     newest.get_or_init(|| expires);

@@ -7,6 +7,7 @@ use std::{
 };
 
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
+use quorate_driver_api::Depth;
 use quorate_model::{Answer, MemberId, Observation, Step};
 use url::Url;
 
@@ -16,7 +17,6 @@ use super::{
     observation,
     replacement::Replacement,
 };
-use crate::Depth;
 
 /// The second round begins when all that answered the last poll have answered, but no later than
 /// this. Otherwise a frozen node would delay the reading of the leader's index, and all other
@@ -47,6 +47,29 @@ pub(super) async fn read<B: Backend>(backend: &B, until: Instant) -> Responses<B
     learn(backend, &mut state, &mut responses, details.as_ref());
     drop(state);
     (responses, details)
+}
+
+/// A poll of a backend whose nodes report everything in one response, so that it needs no [`Backend`]: polls
+/// all `targets`, then those that the responses have added. Each target has what is expected there.
+pub(crate) async fn poll_nodes<Expected, S, F: Future<Output = NodeResponse<S>>>(
+    targets: impl Fn() -> Vec<(Url, Expected)>,
+    probe: impl Fn(Url, Expected) -> F,
+    learn: impl Fn(&[NodeResponse<S>]),
+) -> Vec<NodeResponse<S>> {
+    let mut responses: Vec<NodeResponse<S>> = Vec::new();
+    for _ in 0..2 {
+        let probes: Vec<F> = targets()
+            .into_iter()
+            .filter(|(url, _)| responses.iter().all(|response| response.url != *url))
+            .map(|(url, expected)| probe(url, expected))
+            .collect();
+        if probes.is_empty() {
+            break;
+        }
+        responses.extend(join_all(probes).await);
+        learn(&responses);
+    }
+    responses
 }
 
 /// The leader that `step` was decided on, and its address. Polls again if that is unknown, for
@@ -164,7 +187,10 @@ async fn probe_new_nodes<B: Backend>(
 
 /// Members without a known address that have not answered anywhere.
 fn without_address<B: Backend>(state: &State<B>, responses: &[Node<B>]) -> Vec<MemberId> {
-    let members = state.membership.iter().flat_map(|it| &it.members);
+    let members = state
+        .membership
+        .iter()
+        .flat_map(|membership| &membership.members);
     members
         .filter(|member| state.address_book.url_of(member).is_none())
         .filter(|member| !responses.iter().any(|node| node.id() == Some(&member.id)))
@@ -194,8 +220,9 @@ async fn recheck_differing_views<B: Backend>(
             return;
         }
         again.extend(find_leader(&own).and_then(|leader| leader.id().cloned()));
-        let nodes = responses.iter();
-        let due = nodes.filter(|node| node.id().is_some_and(|id| again.contains(id)));
+        let due = responses
+            .iter()
+            .filter(|node| node.id().is_some_and(|id| again.contains(id)));
         due.map(|node| node.url.clone()).collect()
     };
     tokio::time::sleep(REPLICATION_TIME.min(until.saturating_duration_since(Instant::now()))).await;

@@ -12,6 +12,7 @@ use std::{
 };
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
+use quorate_driver_api::Depth;
 use quorate_model::{Answer, Observation};
 use url::Url;
 
@@ -21,7 +22,6 @@ use super::{
     observation,
     polling::{self, leader_url},
 };
-use crate::Depth;
 
 /// After a change, the members need a moment until all of them report it. Until then, all polls are
 /// complete.
@@ -30,9 +30,9 @@ const SETTLES_WITHIN: Duration = Duration::from_secs(2);
 const COMPLETE_POLL: Duration = Duration::from_millis(500);
 
 /// The state between polls.
-pub(crate) struct Pulse<B: Backend>(Mutex<State<B>>);
+pub(crate) struct Pulse<B: Backend>(Mutex<PulseState<B>>);
 
-struct State<B: Backend> {
+struct PulseState<B: Backend> {
     /// What the last poll has read; `None` if the next one must be complete.
     last: Option<Arc<LastPoll<B>>>,
     /// When the last change is settled.
@@ -52,7 +52,7 @@ struct HasChanged;
 
 impl<B: Backend> Default for Pulse<B> {
     fn default() -> Self {
-        Self(Mutex::new(State {
+        Self(Mutex::new(PulseState {
             last: None,
             settles_at: Instant::now(),
             generation: 0,
@@ -110,7 +110,7 @@ impl<B: Backend> Pulse<B> {
     }
 
     /// Never hold the lock across an await.
-    fn state(&self) -> MutexGuard<'_, State<B>> {
+    fn state(&self) -> MutexGuard<'_, PulseState<B>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -190,7 +190,8 @@ impl<B: Backend> LastPoll<B> {
             (last, node)
         });
         let mut polled: FuturesUnordered<_> = polled.collect();
-        let (mut responses, mut is_settled) = (Vec::new(), true);
+        let mut responses = Vec::new();
+        let mut is_settled = true;
         while let Some((last, node)) = polled.next().await {
             if has_changed(last, &node) {
                 let is_silent = matches!(node.answer, Answer::Silent(_));

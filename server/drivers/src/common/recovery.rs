@@ -4,6 +4,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
+use quorate_driver_api::{Applied, Driver, Receipt};
 use quorate_model::{Action, Answer, MemberId, NodeProbe, NodeState, RecoveryOperation, Step};
 use serde_json::json;
 use tokio::time::Instant;
@@ -14,7 +15,7 @@ use super::{
     outcome::not_sent,
     replacement::{Decision, Successor},
 };
-use crate::{Applied, Driver, Receipt, http::origin};
+use crate::http::origin;
 
 /// How long a survivor may take to begin its snapshot. One that hangs must not delay the recovery.
 pub(crate) const SAVE_BEGINS_WITHIN: Duration = Duration::from_secs(15);
@@ -71,7 +72,9 @@ pub(crate) async fn decide(
     let deadline = status_timeout * 4;
     match operation {
         RecoveryOperation::Adopt { addresses, .. } => {
-            let probes = addresses.iter().map(|it| driver.probe(it, deadline));
+            let probes = addresses
+                .iter()
+                .map(|address| driver.probe(address, deadline));
             Some(adopt(&join_all(probes).await))
         }
         RecoveryOperation::Save { member, address } => {
@@ -103,7 +106,10 @@ fn adopt(nodes: &[NodeProbe]) -> Decision {
     }
     let cluster_id = ids.first().map(|id| (*id).clone());
     let received = json!({ "cluster_id": cluster_id, "addresses": addresses });
-    let addresses: Vec<Url> = addresses.iter().filter_map(|it| origin(it).ok()).collect();
+    let addresses: Vec<Url> = addresses
+        .iter()
+        .filter_map(|address| origin(address).ok())
+        .collect();
     Decision::accept(
         Successor {
             cluster_id,

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_driver_api::{Applied, Exchange};
 use quorate_model::{Action, Answer, Note, Step};
 use serde_json::{Value, json};
 use url::Url;
@@ -12,7 +13,6 @@ use super::{
     node::NodeResponse,
     outcome::{accepted, not_sent},
 };
-use crate::{Applied, Exchange};
 
 /// Another cluster that answers, while no node of the polled one does.
 #[derive(Clone, Debug, Default)]
@@ -29,7 +29,8 @@ impl Replacement {
         known: Option<&str>,
         responses: impl IntoIterator<Item = &'a NodeResponse<S>>,
     ) -> Self {
-        let (mut ids, mut addresses) = (BTreeSet::new(), Vec::new());
+        let mut ids = BTreeSet::new();
+        let mut addresses = Vec::new();
         for node in responses {
             match (&node.cluster_id, &node.answer) {
                 (Some(id), _) => {
@@ -163,7 +164,7 @@ mod tests {
             Decision::Refuse(_)
         ));
         assert!(
-            matches!(decide(Action::AcceptCluster, "new"), Decision::Accept(it, _) if it.cluster_id.as_deref() == Some("new"))
+            matches!(decide(Action::AcceptCluster, "new"), Decision::Accept(successor, _) if successor.cluster_id.as_deref() == Some("new"))
         );
         assert!(matches!(
             decide(Action::AcceptCluster, "new"),

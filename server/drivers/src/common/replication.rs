@@ -75,8 +75,9 @@ async fn wait_for_proof<F: Future<Output = bool>>(
 
 /// An index at or after the leader's commit index. A former leader that is cut off has a lower term.
 fn committed(observation: &Observation) -> Option<u64> {
-    let reports = observation.nodes.iter();
-    let leader = reports
+    let leader = observation
+        .nodes
+        .iter()
         .filter_map(|node| node.says.as_ref())
         .filter(|status| status.claims_leadership)
         .max_by_key(|status| status.term)?;
@@ -91,22 +92,4 @@ fn polled_addresses(observation: &Observation, members: &[MemberId]) -> Vec<(Mem
     nodes
         .filter_map(|node| Some((node.id.clone(), origin(node.asked.as_deref()?).ok()?)))
         .collect()
-}
-
-/// Members that follow the only node that claims leadership. This proves only that they have heard
-/// from it within the time after which they give up a leader.
-#[must_use]
-pub fn following(observation: &Observation) -> Vec<MemberId> {
-    let leads = |id: &MemberId| {
-        observation.nodes.iter().any(|node| {
-            let status = node.says.as_ref();
-            node.id == *id && status.is_some_and(|status| status.claims_leadership)
-        })
-    };
-    let follows = observation.nodes.iter().filter(|node| {
-        let status = node.says.as_ref();
-        let named = status.and_then(|status| status.names_leader.as_ref());
-        node.answered() && named.is_some_and(leads)
-    });
-    follows.map(|node| node.id.clone()).collect()
 }

@@ -85,7 +85,8 @@ mod tests {
     /// The number of polls until `seconds` after the node fell silent, if it could be polled twice a
     /// second.
     fn polls_within(seconds: u64) -> usize {
-        let (nodes, start) = (SilentNodes::default(), Instant::now());
+        let nodes = SilentNodes::default();
+        let start = Instant::now();
         let url: Url = "http://127.0.0.1:1".parse().unwrap();
         let silent = || NodeResponse::<()>::new(url.clone(), None, Answer::Silent(String::new()));
         let times = (0..seconds * 2).map(|half| start + Duration::from_millis(half * 500));
@@ -109,7 +110,8 @@ mod tests {
 
     #[test]
     fn polls_node_normally_after_a_response() {
-        let (nodes, start) = (SilentNodes::default(), Instant::now());
+        let nodes = SilentNodes::default();
+        let start = Instant::now();
         let url: Url = "http://127.0.0.1:1".parse().unwrap();
         let response = |answer| NodeResponse::<()>::new(url.clone(), None, answer);
         let at = |seconds| start + Duration::from_secs(seconds);

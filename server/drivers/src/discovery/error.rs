@@ -5,7 +5,7 @@ use hickory_resolver::{
     proto::op::ResponseCode,
 };
 
-use crate::http::HttpError;
+use crate::http::RequestError;
 
 /// Never contains a token.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,9 +35,9 @@ pub(super) enum SourceError {
     #[error("no instance of this service has a port")]
     NoPort,
     #[error("the response is not from Consul: {0}")]
-    NotConsul(HttpError),
+    NotConsul(RequestError),
     #[error("{0}")]
-    Consul(HttpError),
+    Consul(RequestError),
 }
 
 impl SourceError {

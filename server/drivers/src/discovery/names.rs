@@ -1,12 +1,17 @@
 //! DNS resolvers: the system's, or one server from the configuration.
 
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::Arc,
+};
 
+use async_trait::async_trait;
 use hickory_resolver::{
     ResolverBuilder, TokioResolver,
     config::{ConnectionConfig, NameServerConfig, ResolverConfig},
     net::{NetError, runtime::TokioRuntimeProvider},
 };
+use quorate_driver_api::NameResolver;
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
 /// Timeout for one query to one server, and the number of attempts.
@@ -26,25 +31,27 @@ pub(super) fn uncached_resolver(server: Option<SocketAddr>) -> Result<TokioResol
     builder.build()
 }
 
-/// The addresses of a host, from `server` or as the system resolves it. Empty if the lookup fails.
-pub async fn addresses_of(host: &str, server: Option<SocketAddr>) -> Vec<IpAddr> {
-    let lookup = async {
-        Some(if server.is_some() {
-            let resolver = uncached_resolver(server).ok()?;
-            resolver.lookup_ip(host).await.ok()?.iter().collect()
-        } else {
-            tokio::net::lookup_host((host, 0))
-                .await
-                .ok()?
-                .map(|address| address.ip())
-                .collect()
-        })
-    };
-    tokio::time::timeout(TIMEOUT, lookup)
-        .await
-        .ok()
-        .flatten()
-        .unwrap_or_default()
+/// The DNS server at this address.
+pub struct DnsServer(SocketAddr);
+
+impl DnsServer {
+    #[must_use]
+    pub fn resolver(address: SocketAddr) -> Arc<dyn NameResolver> {
+        Arc::new(Self(address))
+    }
+}
+
+#[async_trait]
+impl NameResolver for DnsServer {
+    async fn addresses_of(&self, host: &str) -> Vec<IpAddr> {
+        let Ok(resolver) = uncached_resolver(Some(self.0)) else {
+            return Vec::new();
+        };
+        let found = resolver.lookup_ip(host).await;
+        found
+            .map(|addresses| addresses.iter().collect())
+            .unwrap_or_default()
+    }
 }
 
 fn resolver_builder(server: SocketAddr) -> ResolverBuilder<TokioRuntimeProvider> {

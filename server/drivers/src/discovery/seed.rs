@@ -110,7 +110,8 @@ fn service(text: &str, rest: &str) -> Result<Service, String> {
     };
     let name =
         dns_name(name).ok_or("expected a name like \"srv:_raft._tcp.example\" after \"srv:\"")?;
-    let (mut scheme, mut targets) = ("https", None);
+    let mut scheme = "https";
+    let mut targets = None;
     for (key, value) in url::form_urlencoded::parse(query.unwrap_or_default().as_bytes()) {
         match key.as_ref() {
             "scheme" => scheme = scheme_of(&value)?,
@@ -158,7 +159,9 @@ fn catalogue(text: &str, rest: &str) -> Result<Catalogue, String> {
     if service.is_empty() || service.len() > 128 || !service.chars().all(sound) {
         return Err(FORM.to_owned());
     }
-    let (mut tags, mut datacenter, mut scheme) = (Vec::new(), None, "https");
+    let mut tags = Vec::new();
+    let mut datacenter = None;
+    let mut scheme = "https";
     for (key, value) in base.query_pairs() {
         match key.as_ref() {
             "tag" => tags.push(value.into_owned()),

@@ -1,44 +1,6 @@
 #![allow(clippy::unwrap_used, clippy::panic)]
 
-use quorate_model::Observation;
-
 use super::*;
-
-/// Records the seeds that it gets.
-#[derive(Default)]
-struct SeedRecorder(Mutex<Vec<Vec<String>>>);
-
-#[async_trait]
-impl Driver for SeedRecorder {
-    fn kind(&self) -> Kind {
-        Kind::Agent
-    }
-
-    async fn confirm_replication(
-        &self,
-        _members: &[MemberId],
-        _deadline: Duration,
-    ) -> Option<Vec<MemberId>> {
-        None
-    }
-
-    async fn poll(&self, _: Depth, _: Duration) -> Observation {
-        std::future::pending().await
-    }
-
-    async fn apply(&self, _: &Step, _: &SnapshotTarget) -> Applied {
-        std::future::pending().await
-    }
-
-    fn set_seeds(&self, seeds: &[Url]) {
-        let seeds = seeds.iter().map(address_of).collect();
-        self.0.lock().unwrap().push(seeds);
-    }
-
-    async fn diagnose(&self) -> Vec<Diagnosis> {
-        Vec::new()
-    }
-}
 
 fn url(text: &str) -> Url {
     origin(text).unwrap()
@@ -56,7 +18,6 @@ fn discovered(shared: &Shared) -> Vec<String> {
 
 #[test]
 fn failing_source_keeps_its_last_answer() {
-    let reported = Arc::new(SeedRecorder::default());
     let each = vec![
         SourceState {
             addresses: vec![url("https://a:1")],
@@ -69,10 +30,9 @@ fn failing_source_keeps_its_last_answer() {
         panic!("{seed:?}")
     };
     let shared = Shared {
-        driver: Arc::<SeedRecorder>::clone(&reported),
         entries: vec![
-            Entry::Fixed(url("https://a:1")),
-            Entry::Source(Source::Service(service, None)),
+            SeedEntry::Fixed(url("https://a:1")),
+            SeedEntry::Source(SeedSource::Service(service, None)),
         ],
         states: Mutex::new(SourceStates {
             current: merge_addresses(&each),
@@ -93,16 +53,17 @@ fn failing_source_keeps_its_last_answer() {
     shared.learn(1, Err(SourceError::NoName));
     assert_eq!(kept(&shared), (2, true));
     assert!(discovered(&shared).is_empty());
+    assert_eq!(
+        shared.states().current,
+        ["https://a:1", "https://b:1"].map(url)
+    );
     shared.learn(1, answer(&["https://b:1", "https://a:1"]));
     shared.learn(1, answer(&["https://c:1"]));
     assert_eq!(discovered(&shared), ["https://c:1"]);
-    let expected: Vec<Vec<String>> = [
-        ["https://a:1", "https://b:1"],
-        ["https://a:1", "https://c:1"],
-    ]
-    .map(|seeds| seeds.map(str::to_owned).to_vec())
-    .to_vec();
-    assert_eq!(*reported.0.lock().unwrap(), expected);
+    assert_eq!(
+        shared.states().current,
+        ["https://a:1", "https://c:1"].map(url)
+    );
     assert_eq!(*shared.queried.borrow(), 1);
 }
 

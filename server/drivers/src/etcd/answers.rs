@@ -12,7 +12,7 @@ use quorate_model::{Member, MemberId, Membership, Role};
 
 use crate::{
     common::wire_text::{SENTENCE, is_safe_identifier, one_line},
-    http::{HttpError, grpc::decode},
+    http::{RequestError, grpc::decode},
 };
 
 /// The alarms that Quorate knows, and their numbers in requests.
@@ -175,7 +175,7 @@ impl Alarm {
 }
 
 impl Status {
-    pub fn read(message: &[u8]) -> Result<Self, HttpError> {
+    pub fn read(message: &[u8]) -> Result<Self, RequestError> {
         let mut status: Self = decode(message)?;
         let required = [
             (status.header.member_id != 0, "member ID"),
@@ -185,7 +185,7 @@ impl Status {
             (status.commit_index != 0, "Raft index"),
         ];
         if let Some((_, name)) = required.iter().find(|(is_present, _)| !is_present) {
-            return Err(HttpError::Shape(format!("the status has no {name}")));
+            return Err(RequestError::Shape(format!("the status has no {name}")));
         }
         if !is_safe_identifier(&status.version) || status.errors.len() > MEMBERS.most_usize() {
             return Err(unsafe_text());
@@ -203,7 +203,9 @@ impl Status {
 
     /// The quota of the store in bytes, if the status has one.
     pub fn quota(&self) -> Option<u64> {
-        u64::try_from(self.quota_bytes).ok().filter(|it| *it > 0)
+        u64::try_from(self.quota_bytes)
+            .ok()
+            .filter(|bytes| *bytes > 0)
     }
 
     pub fn alarms(&self) -> impl Iterator<Item = Alarm> {
@@ -230,14 +232,14 @@ impl Status {
 
 /// Reads a member list. A shortened one would describe another cluster, and a member that is listed twice
 /// would count twice.
-pub(super) fn read_members(message: &[u8]) -> Result<Vec<MemberEntry>, HttpError> {
+pub(super) fn read_members(message: &[u8]) -> Result<Vec<MemberEntry>, RequestError> {
     let count = decode::<MemberCount>(message)?.members.len();
     if count > MEMBERS.most_usize() {
         MEMBERS.count_reached();
         let count = u64::try_from(count).unwrap_or(u64::MAX);
-        return Err(HttpError::TooManyMembers(count));
+        return Err(RequestError::TooManyMembers(count));
     }
-    let invalid = |why: &str| HttpError::Shape(why.to_owned());
+    let invalid = |why: &str| RequestError::Shape(why.to_owned());
     if count == 0 {
         return Err(invalid("its member list is empty"));
     }
@@ -272,8 +274,8 @@ pub(super) fn is_list_of_proxies(message: &[u8]) -> bool {
         && decode::<MemberList>(message).is_ok_and(|list| list.members.iter().all(is_proxy))
 }
 
-fn unsafe_text() -> HttpError {
-    HttpError::Shape("a text or a list is too long, or contains control characters".to_owned())
+fn unsafe_text() -> RequestError {
+    RequestError::Shape("a text or a list is too long, or contains control characters".to_owned())
 }
 
 impl MemberEntry {
@@ -326,7 +328,9 @@ pub(super) fn numeric_id(id: &MemberId) -> Option<u64> {
 /// `--name` all have the same name, so members that share a name are called by their IDs.
 pub(super) fn membership(list: &[MemberEntry]) -> Membership {
     let is_unique = |name: &str| list.iter().filter(|other| other.name == name).count() == 1;
-    let members = list.iter().map(|it| it.member(is_unique(&it.name)));
+    let members = list
+        .iter()
+        .map(|entry| entry.member(is_unique(&entry.name)));
     Membership::simple(members.collect())
 }
 
@@ -370,7 +374,10 @@ mod tests {
             ..Status::default()
         };
         let mut status = Status::read(&status.encode_to_vec()).unwrap();
-        let alarms: Vec<(u64, &str)> = status.alarms().map(|it| (it.member_id, it.name)).collect();
+        let alarms: Vec<(u64, &str)> = status
+            .alarms()
+            .map(|alarm| (alarm.member_id, alarm.name))
+            .collect();
         assert_eq!(alarms, [(0xd64b_9800_803b_ea93, "NOSPACE"), (0, "CORRUPT")]);
         let others: Vec<&str> = status.other_errors().collect();
         assert_eq!(

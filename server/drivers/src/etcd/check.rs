@@ -1,16 +1,16 @@
 //! `quorate check` for etcd: whether each seed is a client port, and how Quorate identifies itself.
 
+use quorate_driver_api::Diagnosis;
 use tonic::Code;
 use url::Url;
 
 use super::{Etcd, api::ApiError, late_status::Polled, session::AuthStatus};
 use crate::{
-    Diagnosis,
     common::{
-        check::{fine, http_error, problem},
+        check::{failed, fine, http_error},
         polling,
     },
-    http::{HttpError, address_of},
+    http::{RequestError, address_of},
 };
 
 impl Etcd {
@@ -29,9 +29,10 @@ impl Etcd {
 
     /// Whether etcd's gRPC API answers at `seed`, and if not, what does.
     async fn seed_line(&self, seed: &Url) -> Diagnosis {
-        let (address, wait) = (address_of(seed), self.cluster.status_timeout);
+        let address = address_of(seed);
+        let wait = self.cluster.status_timeout;
         match self.read_member(seed, wait).await {
-            Ok((Polled { status, .. }, _)) if status.is_learner => problem(
+            Ok((Polled { status, .. }, _)) if status.is_learner => failed(
                 "seed-is-learner",
                 format!(
                     "{address} is a learner (etcd {}). Learners do not report the members.",
@@ -78,26 +79,28 @@ impl Etcd {
 fn not_reached(address: &str, why: &ApiError) -> Diagnosis {
     let text = format!("{address}: {why}.");
     match why {
-        ApiError::HttpPort => problem(
+        ApiError::HttpPort => failed(
             "not-grpc",
             text,
             "Use an address from listen-client-urls, not from listen-client-http-urls. A proxy must forward TCP or gRPC.",
         ),
-        ApiError::GrpcProxy => problem(
+        ApiError::GrpcProxy => failed(
             "grpc-proxy",
             text,
             "Use the addresses in the proxy's --endpoints as seeds.",
         ),
-        ApiError::PeerPort(_) => problem(
+        ApiError::PeerPort(_) => failed(
             "peer-port",
             text,
             "Use an address from advertise-client-urls as the seed.",
         ),
         ApiError::Failed(error) if error.code != Code::Unimplemented => {
-            problem("status-not-read", text, "Check the log of the member.")
+            failed("status-not-read", text, "Check the log of the member.")
         }
-        ApiError::Http(HttpError::Status { .. } | HttpError::NotGrpc | HttpError::Shape(_))
-        | ApiError::Failed(_) => problem(
+        ApiError::Http(
+            RequestError::Status { .. } | RequestError::NotGrpc | RequestError::Shape(_),
+        )
+        | ApiError::Failed(_) => failed(
             "not-etcd",
             format!("{address} is not etcd: {why}."),
             "Check the port and `kind`.",

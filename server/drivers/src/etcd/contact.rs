@@ -33,10 +33,10 @@ pub(super) const VALID_FOR: Duration = Duration::from_secs(7);
 pub(super) struct LearnerContact {
     leader: Option<MemberId>,
     read: Option<Instant>,
-    members: BTreeMap<MemberId, Reading>,
+    members: BTreeMap<MemberId, ContactReading>,
 }
 
-struct Reading {
+struct ContactReading {
     figure: String,
     read: Instant,
     /// Data arrived after this moment, if any has arrived since the first reading.
@@ -63,7 +63,7 @@ impl LearnerContact {
         }
         self.members.retain(|id, _| received.contains_key(id));
         for (id, figure) in received {
-            let row = self.members.entry(id).or_insert_with(|| Reading {
+            let row = self.members.entry(id).or_insert_with(|| ContactReading {
                 figure: figure.clone(),
                 read: now,
                 received_after: now,
@@ -85,7 +85,7 @@ impl LearnerContact {
         if self.leader.is_none() || self.leader.as_ref() != leader {
             return BTreeMap::new();
         }
-        let fresh = |row: &&Reading| now.saturating_duration_since(row.read) <= VALID_FOR;
+        let fresh = |row: &&ContactReading| now.saturating_duration_since(row.read) <= VALID_FOR;
         let rows = self.members.iter().filter(|(_, row)| fresh(row));
         let rows = rows.filter_map(|(id, row)| {
             let age = now.saturating_duration_since(row.received_after);
@@ -189,7 +189,8 @@ mod tests {
 
     #[test]
     fn contact_age_counts_from_the_previous_reading() {
-        let (leader, start) = (MemberId::from("a"), Instant::now());
+        let leader = MemberId::from("a");
+        let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let mut contact = LearnerContact::default();
         assert!(contact.start_reading_if_due(start));
@@ -207,7 +208,8 @@ mod tests {
 
     #[test]
     fn reports_no_contact_age_without_recent_readings() {
-        let (leader, start) = (MemberId::from("a"), Instant::now());
+        let leader = MemberId::from("a");
+        let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let mut contact = LearnerContact::default();
         contact.learn(&leader, received("10"), start);
@@ -228,7 +230,8 @@ mod tests {
 
     #[test]
     fn new_leader_resets_contact_ages() {
-        let (leader, start) = (MemberId::from("a"), Instant::now());
+        let leader = MemberId::from("a");
+        let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let mut contact = LearnerContact::default();
         contact.learn(&leader, received("10"), start);

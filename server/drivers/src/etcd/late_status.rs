@@ -13,8 +13,7 @@ use url::Url;
 use super::{
     Etcd,
     answers::{AnyResponse, Header, Status},
-    api::{ApiError, call},
-    requests::{MEMBER_LIST, STATUS},
+    api::{ApiError, MEMBER_LIST, STATUS, call},
 };
 use crate::{common::recent::Recent, http::grpc::decode};
 
@@ -140,11 +139,9 @@ impl Etcd {
 
     /// Keeps version, size and alarms current, and shows whether the store is slow or blocked.
     fn await_status(&self, url: Url) {
-        let (api, last, token) = (
-            Arc::clone(&self.api),
-            self.last_statuses.clone(),
-            self.session.token(),
-        );
+        let api = Arc::clone(&self.api);
+        let last = self.last_statuses.clone();
+        let token = self.session.token();
         tokio::spawn(async move {
             let request = call(&url, STATUS, Vec::new(), token.as_ref(), SLOW_CALL);
             if let Ok(response) = api.read_separately(request).await

@@ -1,29 +1,42 @@
 //! What only the leader reports, what the driver remembers of the members, and the renewal of the
 //! token in a poll.
+//!
+//! Members may advertise the address of a load balancer instead of their own.
+//!
+//! Each new connection to it leads to any member, so this makes new ones until each member has answered.
+//! Changes that any member accepts can be sent there; others need an address of the member's own.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    pin::pin,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use quorate_model::{MemberId, Membership, Role};
+use futures::{StreamExt as _, future::join_all, stream};
+use quorate_model::{Answer, MemberId, Membership, Observation, ResponseStatus, Role, Step};
+use reqwest::Method;
 use url::{Host, Url};
 
 use super::{
     Etcd,
     answers::{MemberEntry, Status, member_id, membership},
+    api::{STATUS, call},
     contact::{LearnerContact, ReceivedBytes},
     late_status::SLOW_CALL,
-    pages::{Variables, is_not_offered},
-    probe::NodeResponse,
+    pages::{Variables, is_not_offered, page},
+    probe::{MemberStatus, NodeResponse},
     quota::Quotas,
-    shared_address::take_shared,
     silence::SilentMembers,
 };
 use crate::{
-    common::{address_book::host_of, backend::State, node::membership_source},
-    http::{self, HttpError},
+    common::{
+        address_book::host_of,
+        backend::{Poll, State},
+        node::membership_source,
+        polling::leader_of,
+    },
+    http::{self, RequestError, address_of},
 };
 
 /// How many addresses of one member are tried.
@@ -37,11 +50,11 @@ pub(crate) struct LeaderDetails {
     pub(super) matched: BTreeMap<MemberId, u64>,
     pub(super) received: Option<ReceivedBytes>,
     /// Why the leader does not offer `matched` and `received`.
-    pub(super) http_error: Option<HttpError>,
+    pub(super) http_error: Option<RequestError>,
 }
 
 impl LeaderDetails {
-    pub(super) fn without_progress(http_error: Option<HttpError>) -> Self {
+    pub(super) fn without_progress(http_error: Option<RequestError>) -> Self {
         Self {
             http_error,
             ..Self::default()
@@ -94,11 +107,9 @@ impl Etcd {
             return Vec::new();
         };
         // A sign-in is a write, so with a slow disk it ends after this poll.
-        let (session, api, url) = (
-            Arc::clone(&self.session),
-            Arc::clone(&self.api),
-            node.url.clone(),
-        );
+        let session = Arc::clone(&self.session);
+        let api = Arc::clone(&self.api);
+        let url = node.url.clone();
         let renewed = tokio::spawn(async move { session.renew(&api, &url, SLOW_CALL).await });
         if tokio::time::timeout(wait, renewed).await.is_err() {
             tracing::debug!(url = %node.url, "sign-in timed out");
@@ -126,7 +137,8 @@ impl Etcd {
     /// Reads the leader's data again; `None` if the membership has changed.
     pub(super) async fn renew_evidence(&self, url: &Url, wait: Duration) -> Option<LeaderDetails> {
         let (details, list) = tokio::join!(self.query_leader(url, wait), self.read_list(url, wait));
-        let (details, current) = (details?, membership(&list.ok()?));
+        let details = details?;
+        let current = membership(&list.ok()?);
         let state = &mut *self.cluster.state();
         let known = state.membership.as_ref();
         // A member that starts for the first time gets its name.
@@ -215,7 +227,7 @@ pub(super) fn update(leader: &mut NodeResponse, details: &LeaderDetails) {
 }
 
 pub(super) fn learners(membership: Option<&Membership>) -> BTreeSet<&MemberId> {
-    let members = membership.iter().flat_map(|it| &it.members);
+    let members = membership.iter().flat_map(|membership| &membership.members);
     members
         .filter(|member| member.role == Role::Learner)
         .map(|member| &member.id)
@@ -273,7 +285,7 @@ fn members_to_watch(
         .filter(|status| !status.is_learner && member_id(status.leader) == leader)
         .map(|status| member_id(status.header.member_id))
         .collect();
-    let members = membership.iter().flat_map(|it| &it.members);
+    let members = membership.iter().flat_map(|membership| &membership.members);
     members
         .filter(|member| member.role == Role::Learner || !following.contains(&member.id))
         .filter(|member| member.id != leader)
@@ -295,8 +307,10 @@ fn learn_contact(memory: &mut Memory, details: &LeaderDetails, membership: Optio
 /// The addresses that a member advertises. Loopback addresses of another machine are ignored: here
 /// they would lead to a different service.
 fn client_urls(entry: &MemberEntry, source: &Url) -> Vec<Url> {
-    let urls = entry.client_urls.iter();
-    urls.filter_map(|url| http::origin(url).ok())
+    entry
+        .client_urls
+        .iter()
+        .filter_map(|url| http::origin(url).ok())
         .map(|url| with_peer_host(url, entry))
         .filter(|url| http::may_follow(source, url))
         .take(MOST_ADDRESSES)
@@ -320,10 +334,171 @@ fn with_peer_host(mut url: Url, entry: &MemberEntry) -> Url {
 
 fn is_every_voter_answering(own: &[&NodeResponse], membership: &Membership) -> bool {
     let answers = |id: &MemberId| {
-        let mut nodes = own.iter();
-        nodes.any(|node| node.answered() && node.confirmed_id.as_ref() == Some(id))
+        own.iter()
+            .any(|node| node.answered() && node.confirmed_id.as_ref() == Some(id))
     };
     membership.voters().all(|voter| answers(&voter.id))
+}
+
+/// With a balancer that selects members at random, one of three is missed less than once in 1,000 polls.
+const ROUNDS: usize = 8;
+
+/// The addresses that several members advertise. Removes them from `reported`.
+pub(super) fn take_shared(reported: &mut [(MemberId, Vec<Url>)]) -> BTreeSet<Url> {
+    let mut seen = BTreeSet::new();
+    let all: Vec<Url> = reported
+        .iter()
+        .flat_map(|(_, urls)| urls)
+        .cloned()
+        .collect();
+    let shared: BTreeSet<Url> = all
+        .into_iter()
+        .filter(|url| !seen.insert(url.clone()))
+        .collect();
+    for (_, urls) in reported {
+        urls.retain(|url| !shared.contains(url));
+    }
+    shared
+}
+
+impl Etcd {
+    /// Polls members that have no address of their own.
+    pub(super) async fn probe_shared(
+        &self,
+        members: &[MemberId],
+        wait: Duration,
+    ) -> Vec<NodeResponse> {
+        let shared = self.cluster.state().memory.shared.clone();
+        let Some(first) = shared.first() else {
+            return Vec::new();
+        };
+        let until = Instant::now() + wait;
+        let mut found: BTreeMap<MemberId, NodeResponse> = BTreeMap::new();
+        for _ in 0..ROUNDS {
+            if found.len() == members.len() || Instant::now() >= until {
+                break;
+            }
+            let left = until.saturating_duration_since(Instant::now());
+            let calls = shared.iter().flat_map(|url| {
+                let missing = members.iter().filter(|id| !found.contains_key(*id));
+                missing.map(move |_| self.probe_any(url, left))
+            });
+            let responses = join_all(calls.collect::<Vec<_>>()).await;
+            for (id, response) in responses.into_iter().flatten() {
+                if members.contains(&id) {
+                    found.insert(id, response);
+                }
+            }
+        }
+        let missing = members.iter().filter(|id| !found.contains_key(*id));
+        let why = format!("no connection to {} reaches it", address_of(first));
+        let missing: Vec<NodeResponse> = missing
+            .map(|id| {
+                let answer = Answer::Silent(why.clone());
+                let mut response = NodeResponse::new(first.clone(), Some(id.clone()), answer);
+                response.reported.is_behind_balancer = true;
+                response
+            })
+            .collect();
+        found.into_values().chain(missing).collect()
+    }
+
+    /// The status of any member behind `url`.
+    async fn probe_any(&self, url: &Url, wait: Duration) -> Option<(MemberId, NodeResponse)> {
+        let token = self.session.token();
+        let status = call(url, STATUS, Vec::new(), token.as_ref(), wait);
+        let status = status.send(self.api.new_connections()).await.ok()?;
+        let status = Status::read(&status).ok()?;
+        let id = member_id(status.header.member_id);
+        let mut response = NodeResponse::new(url.clone(), Some(id.clone()), Answer::Answered);
+        response.confirmed_id = Some(id.clone());
+        response.cluster_id = status.header.cluster();
+        response.reported = MemberStatus {
+            status: Some(status),
+            is_behind_balancer: true,
+            ..MemberStatus::default()
+        };
+        Some((id, response))
+    }
+
+    /// The last index that each member has acknowledged, from the leader behind `url`. Only this shows a member
+    /// that cannot send.
+    pub(super) async fn read_shared_progress(
+        &self,
+        url: &Url,
+        wait: Duration,
+    ) -> Option<LeaderDetails> {
+        let (leader, members) = {
+            let state = self.cluster.state();
+            (
+                state.leader.clone()?,
+                state.membership.as_ref()?.members.len(),
+            )
+        };
+        let variables = page(url, "debug/vars");
+        let until = Instant::now() + wait;
+        let read = || async {
+            let left = until.saturating_duration_since(Instant::now());
+            let request = self.pages.client.change(Method::GET, &variables);
+            request.within(left).json::<Variables>().await
+        };
+        let calls = stream::repeat_with(read).take(ROUNDS * members);
+        let mut responses = pin!(calls.buffer_unordered(members));
+        let mut http_error = None;
+        let mut may_be_offered = false;
+        while let Some(response) = responses.next().await {
+            match response.map(|response| matched(&response, &leader)) {
+                Ok(Some(matched)) => {
+                    return Some(LeaderDetails {
+                        matched,
+                        ..LeaderDetails::default()
+                    });
+                }
+                Err(why) if is_not_offered(&why) => http_error = Some(why),
+                _ => may_be_offered = true,
+            }
+            if Instant::now() >= until {
+                return None;
+            }
+        }
+        (!may_be_offered).then(|| LeaderDetails::without_progress(http_error))
+    }
+
+    /// How often to call `url`. A balancer may lead to a member that does not answer, and the next call to
+    /// another one.
+    pub(super) fn attempts(&self, url: &Url) -> usize {
+        if self.cluster.state().memory.shared.contains(url) {
+            3
+        } else {
+            1
+        }
+    }
+
+    /// Where to send a change that any member passes on to the leader.
+    pub(super) async fn leader_or_balancer(&self, step: &Step) -> Option<Url> {
+        if let Some((_, leader)) = leader_of(self, step).await {
+            return Some(leader);
+        }
+        self.cluster.state().memory.shared.first().cloned()
+    }
+}
+
+/// Marks the members that answered through a load balancer.
+pub(super) fn mark_shared(poll: &Poll<'_, Etcd>, observation: &mut Observation) {
+    let shared = &poll.state.memory.shared;
+    if shared.is_empty() {
+        return;
+    }
+    let shared: Vec<String> = shared.iter().map(address_of).collect();
+    for node in observation.nodes.iter_mut().filter(|node| node.answered()) {
+        if node
+            .asked
+            .as_ref()
+            .is_none_or(|asked| shared.contains(asked))
+        {
+            node.response.status = Some(ResponseStatus::OtherNode);
+        }
+    }
 }
 
 #[cfg(test)]
@@ -373,5 +548,19 @@ mod tests {
             let urls: Vec<&str> = urls.iter().map(Url::as_str).collect();
             assert_eq!(urls, [expected]);
         }
+    }
+
+    #[test]
+    fn address_of_several_members_belongs_to_none() {
+        let url = |text: &str| Url::parse(text).unwrap();
+        let balancer = url("http://etcd.example:2379");
+        let own = url("http://10.0.0.1:2379");
+        let mut reported = [
+            ("a".into(), vec![balancer.clone(), own.clone()]),
+            ("b".into(), vec![balancer.clone()]),
+        ];
+        assert_eq!(take_shared(&mut reported), BTreeSet::from([balancer]));
+        assert_eq!(reported[0].1, [own]);
+        assert!(reported[1].1.is_empty());
     }
 }

@@ -10,12 +10,11 @@ use url::Url;
 use super::{
     Etcd,
     answers::Status,
-    api::{Api, call},
+    api::{Api, STATUS, call},
     pages::page,
-    requests::STATUS,
 };
 use crate::{
-    http::{Client, HttpError, origin},
+    http::{Client, RequestError, origin},
     recognition::names_unless_valid_for,
 };
 
@@ -122,7 +121,7 @@ impl Inspector {
                     self.judge(u64::from_str_radix(reply.header("x-etcd-cluster-id")?, 16).ok()?),
                 );
             }
-            Err(HttpError::NotTls) => return Some(JoinObstacle::WrongScheme),
+            Err(RequestError::NotTls) => return Some(JoinObstacle::WrongScheme),
             Err(_) => {}
         }
         // The peer port usually has another authority, and requires a member's certificate.

@@ -14,7 +14,7 @@ use url::Url;
 use super::answers::{Header, Status};
 use crate::{
     common::wire_text::{bounded_map, identifier},
-    http::{Call, Client, HttpError},
+    http::{Call, Client, RequestError},
 };
 
 /// How long an address without HTTP is left alone. etcd may log each attempt.
@@ -33,7 +33,7 @@ pub(super) struct Pages {
 #[derive(Default)]
 struct PageMemory {
     /// Addresses that serve only gRPC: when that was found, and the error.
-    without_http: HashMap<Url, (Instant, HttpError)>,
+    without_http: HashMap<Url, (Instant, RequestError)>,
     /// When the clock at each address was last read, and how often so far.
     clocks: HashMap<Url, (Instant, usize)>,
 }
@@ -47,7 +47,7 @@ impl Pages {
     }
 
     /// A read of a page; the last error if `origin` is known to serve no HTTP.
-    pub fn get(&self, origin: &Url, path: &str, wait: Duration) -> Result<Call, HttpError> {
+    pub fn get(&self, origin: &Url, path: &str, wait: Duration) -> Result<Call, RequestError> {
         let mut memory = self.memory();
         let without_http = &mut memory.without_http;
         without_http.retain(|_, (found, _)| found.elapsed() < RETRY_AFTER);
@@ -61,7 +61,7 @@ impl Pages {
         &self,
         origin: &Url,
         wait: Duration,
-    ) -> Result<Variables, HttpError> {
+    ) -> Result<Variables, RequestError> {
         let until = Instant::now() + wait;
         let call = self.get(origin, "debug/vars", wait)?;
         match call.json().await {
@@ -83,7 +83,7 @@ impl Pages {
     }
 
     /// Records that a page failed with `why` while the same address answered by gRPC.
-    pub fn record_failure(&self, origin: &Url, why: &HttpError) {
+    pub fn record_failure(&self, origin: &Url, why: &RequestError) {
         if is_not_http(why) {
             let mut memory = self.memory();
             let entry = memory.without_http.entry(origin.clone());
@@ -134,15 +134,15 @@ pub(super) fn page(origin: &Url, path: &str) -> Url {
 }
 
 /// How a port that serves only gRPC responds to HTTP/1.
-const fn is_not_http(why: &HttpError) -> bool {
+const fn is_not_http(why: &RequestError) -> bool {
     matches!(
         why,
-        HttpError::Broken | HttpError::NotHttp | HttpError::Handshake(_)
+        RequestError::Broken | RequestError::NotHttp | RequestError::Handshake(_)
     )
 }
 
 /// Whether `why` shows that a running member does not offer the page. A timeout shows nothing.
-pub(super) fn is_not_offered(why: &HttpError) -> bool {
+pub(super) fn is_not_offered(why: &RequestError) -> bool {
     is_not_http(why) || !matches!(why.answer(), Answer::Silent(_))
 }
 

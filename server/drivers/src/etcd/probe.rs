@@ -9,15 +9,16 @@ use url::Url;
 use super::{
     Etcd,
     answers::{MemberEntry, Status, is_list_of_proxies, member_id, membership, read_members},
-    api::{ApiError, call},
+    api::{ApiError, MEMBER_LIST, STATUS, call},
     late_status::{Polled, SLOW_CALL},
-    requests::{MEMBER_LIST, STATUS},
     wrong_address::{cause, peer_port},
 };
 use crate::{
-    clock,
-    common::node::{self, NodeStatus, Position},
-    http::HttpError,
+    common::{
+        node,
+        node::{NodeStatus, Position},
+    },
+    http::RequestError,
 };
 
 /// The response from one address.
@@ -100,11 +101,9 @@ impl Etcd {
     pub(super) async fn poll_status(&self, url: &Url, wait: Duration) -> Result<Polled, ApiError> {
         let timeout = self.cluster.status_timeout;
         if self.session.start_status_call(url) {
-            let (session, api, url) = (
-                Arc::clone(&self.session),
-                Arc::clone(&self.api),
-                url.clone(),
-            );
+            let session = Arc::clone(&self.session);
+            let api = Arc::clone(&self.api);
+            let url = url.clone();
             tokio::spawn(async move { session.sign_in(&api, &url, SLOW_CALL).await });
         }
         let polled = self.read_status_or_raft(url, wait).await?;
@@ -133,9 +132,9 @@ impl Etcd {
             matches!(
                 status,
                 Err(ApiError::Http(
-                    HttpError::Broken
-                        | HttpError::NotGrpc
-                        | HttpError::Status {
+                    RequestError::Broken
+                        | RequestError::NotGrpc
+                        | RequestError::Status {
                             status: 400 | 404 | 405 | 415 | 505,
                             ..
                         }
@@ -185,7 +184,7 @@ impl Etcd {
         };
         match list {
             Ok(list) => response.reported.list = Some(list),
-            Err(ApiError::Http(HttpError::TimedOut(_))) => {}
+            Err(ApiError::Http(RequestError::TimedOut(_))) => {}
             Err(why) if polled.status.is_learner => {
                 response.reported.needs_token = why.needs_token()
             }
@@ -203,7 +202,10 @@ impl Etcd {
     /// A member that requires a token for its status reports its Raft status without one.
     async fn read_raft_status(&self, response: &mut NodeResponse, wait: Duration) {
         let variables = self.pages.read_variables(&response.url, wait).await;
-        if let Some(status) = variables.ok().and_then(|it| it.raft.to_status()) {
+        if let Some(status) = variables
+            .ok()
+            .and_then(|variables| variables.raft.to_status())
+        {
             response.confirmed_id = Some(member_id(status.header.member_id));
             response.reported.status = Some(status);
         }
@@ -229,7 +231,7 @@ fn record_error(response: &mut NodeResponse, why: &ApiError) {
 /// The response of a member whose status alone was read again.
 pub(super) fn renew(last: &NodeResponse, status: Result<Polled, ApiError>) -> NodeResponse {
     let mut response = last.clone();
-    response.at = clock::now();
+    response.at = quorate_clock::now();
     match status {
         Ok(polled) => {
             if last.reported.status.is_none() {
@@ -239,7 +241,8 @@ pub(super) fn renew(last: &NodeResponse, status: Result<Polled, ApiError>) -> No
             response
         }
         Err(why) => {
-            let (url, expected) = (last.url.clone(), last.id().cloned());
+            let url = last.url.clone();
+            let expected = last.id().cloned();
             let mut response = NodeResponse::new(url, expected, why.answer());
             response.response.status = why.response_status();
             response

@@ -79,7 +79,9 @@ impl Quotas {
     }
 
     pub fn is_learner(&self, member: &MemberId) -> bool {
-        self.members.get(member).is_some_and(|it| it.is_learner)
+        self.members
+            .get(member)
+            .is_some_and(|known| known.is_learner)
     }
 
     /// The members whose quota is to be read now. They are not due again for a minute.

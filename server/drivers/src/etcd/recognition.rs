@@ -3,9 +3,13 @@
 use quorate_model::{Answer, Kind};
 use url::Url;
 
-use super::{Etcd, api::ApiError, session::AuthStatus, sign_in::without_password};
+use super::{
+    Etcd,
+    api::ApiError,
+    session::{AuthStatus, sign_in_without_password},
+};
 use crate::{
-    http::HttpError,
+    http::RequestError,
     recognition::{Miss, RecognizedBackend, WAIT},
 };
 
@@ -14,7 +18,7 @@ pub(crate) async fn recognize(etcd: &Etcd, url: &Url) -> Result<RecognizedBacken
     let why = match etcd.read_member(url, WAIT).await {
         Ok((polled, _)) => {
             // Some versions report their status to anybody.
-            let access = without_password(&etcd.api, None, false, url, WAIT).await;
+            let access = sign_in_without_password(&etcd.api, None, false, url, WAIT).await;
             let is_closed = matches!(access, Ok(AuthStatus::Needed));
             let version = Some(polled.status.version);
             return Ok(RecognizedBackend::new(Kind::Etcd, version, is_closed));
@@ -32,7 +36,7 @@ pub(crate) async fn recognize(etcd: &Etcd, url: &Url) -> Result<RecognizedBacken
         ApiError::HttpPort | ApiError::GrpcProxy => Err(Miss::WrongAddress(why.to_string())),
         ApiError::PeerPort(_) => Err(Miss::EtcdPeerPort),
         // The driver infers this from a closed connection, which proves it only for etcd.
-        ApiError::Http(HttpError::NeedsTls) => Err(Miss::Http(HttpError::Broken)),
+        ApiError::Http(RequestError::NeedsTls) => Err(Miss::Http(RequestError::Broken)),
         ApiError::Http(why) => Err(Miss::Http(why)),
     }
 }

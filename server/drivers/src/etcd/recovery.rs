@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use prost::Message;
+use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotTarget};
 use quorate_model::{Answer, Member, NodeProbe, NodeState, RecoveryOperation, Role, Secret};
 use serde_json::json;
 use url::Url;
@@ -11,13 +12,11 @@ use url::Url;
 use super::{
     Etcd,
     answers::{Header, Status, member_id, membership, read_members},
-    api::{ApiError, call},
+    api::{ApiError, HASH_KV, LEASE_GRANT, LEASE_REVOKE, MEMBER_LIST, NumberRequest, STATUS, call},
     etcd_error::ChangeEffect,
-    requests::{HASH_KV, LEASE_GRANT, LEASE_REVOKE, MEMBER_LIST, NumberRequest, STATUS},
-    sign_in,
+    session,
 };
 use crate::{
-    Applied, Exchange, Receipt, SnapshotTarget,
     common::{outcome::not_sent, polling, recovery, recovery::SAVE_BEGINS_WITHIN},
     http::{address_of, grpc::decode, origin},
 };
@@ -54,8 +53,8 @@ impl Etcd {
         match operation {
             RecoveryOperation::Save { member, address } => match origin(address) {
                 Ok(url) => {
-                    let source = (member.clone(), url);
-                    self.save_member(source, SAVE_BEGINS_WITHIN, target).await
+                    self.save_member(member.clone(), url, SAVE_BEGINS_WITHIN, target)
+                        .await
                 }
                 Err(why) => not_sent("address-malformed", why.to_string()),
             },
@@ -80,7 +79,9 @@ impl Etcd {
         let mut has_leader = probe.leader.is_some();
         if probe.id.is_none() {
             let variables = self.pages.read_variables(url, left(until) / 2).await;
-            let status = variables.ok().and_then(|it| it.raft.to_status());
+            let status = variables
+                .ok()
+                .and_then(|variables| variables.raft.to_status());
             has_leader = status.as_ref().is_none_or(|status| status.leader != 0);
             if let Some(status) = status {
                 probe = node_probe(&status, NodeState::Denied);
@@ -90,7 +91,7 @@ impl Etcd {
             return Some(probe);
         };
         let token = if has_leader {
-            match sign_in::with_password(&self.api, login, url, left(until)).await {
+            match session::sign_in_with_password(&self.api, login, url, left(until)).await {
                 Ok((_, token)) => token,
                 Err(ApiError::Failed(error)) if error.contains("learner") => self.session.token(),
                 Err(_) => {
@@ -165,9 +166,9 @@ impl Etcd {
         let list = list.map_err(|why| format!("The leader reports no member list: {why}."))?;
         let members = membership(&list).members;
         // Learners report neither a list nor a hash.
-        for voter in members.iter().filter(|it| it.role != Role::Learner) {
+        for voter in members.iter().filter(|member| member.role != Role::Learner) {
             let address = current.member(&voter.id);
-            let url = address.and_then(|it| origin(it.api_address.as_deref()?).ok());
+            let url = address.and_then(|member| origin(member.api_address.as_deref()?).ok());
             let name = &voter.name;
             let url = url.ok_or_else(|| format!("The client address of {name} is unknown."))?;
             let compared = self.compare(voter, &url, &leader, &members, expected.as_ref());
@@ -178,8 +179,8 @@ impl Etcd {
             exchange: Exchange {
                 sent: json!({ "methods": [LEASE_GRANT, LEASE_REVOKE], "url": address_of(&leader) }),
                 received: json!({
-                    "revision": expected.as_ref().map(|it| it.header.revision),
-                    "hash": expected.as_ref().map(|it| it.hash),
+                    "revision": expected.as_ref().map(|hash| hash.header.revision),
+                    "hash": expected.as_ref().map(|hash| hash.hash),
                 }),
             },
             note: expected.is_none().then(|| note.to_owned()),
@@ -256,10 +257,8 @@ impl Etcd {
         number: u64,
         wait: Duration,
     ) -> Result<bytes::Bytes, ApiError> {
-        let (message, token) = (
-            NumberRequest { number }.encode_to_vec(),
-            self.session.token(),
-        );
+        let message = NumberRequest { number }.encode_to_vec();
+        let token = self.session.token();
         let request = call(url, path, message, token.as_ref(), wait);
         Ok(request.send(self.api.new_connections()).await?)
     }

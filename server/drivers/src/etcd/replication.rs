@@ -1,6 +1,9 @@
 //! Finds out whether the leader replicates to members now. Listing the alarms goes through the Raft
 //! log, so every member that the leader reaches applies an entry, including learners. A
 //! linearizable read would not reach learners.
+//!
+//! The leader must also receive the acknowledgements: a member that cannot send still names its leader and
+//! applies its entries.
 
 use std::time::{Duration, Instant};
 
@@ -10,9 +13,9 @@ use url::Url;
 
 use super::{
     Etcd,
-    api::call,
+    answers::Status,
+    api::{ALARM, AlarmRequest, RANGE, RangeRequest, call},
     late_status::{Polled, SLOW_CALL},
-    requests::{ALARM, AlarmRequest, RANGE, RangeRequest},
 };
 use crate::common::replication::applied_after;
 
@@ -77,10 +80,8 @@ impl Etcd {
         else {
             return Vec::new();
         };
-        let (token, list) = (
-            self.session.token(),
-            AlarmRequest::default().encode_to_vec(),
-        );
+        let token = self.session.token();
+        let list = AlarmRequest::default().encode_to_vec();
         let list = call(&leader, ALARM, list, token.as_ref(), deadline);
         if self.api.read(list).await.is_err() {
             return Vec::new();
@@ -99,5 +100,37 @@ impl Etcd {
         // A member that cannot send applies entries, but does not help to commit them.
         self.acknowledged_after(before.commit_index, &leader, applied, until)
             .await
+    }
+}
+
+const NEXT_TRY: Duration = Duration::from_millis(50);
+
+impl Etcd {
+    /// The members of `wanted` that have acknowledged an entry after `index` by `until`. All of them
+    /// if the leader does not offer this evidence.
+    pub(super) async fn acknowledged_after(
+        &self,
+        index: u64,
+        leader: &Url,
+        wanted: Vec<MemberId>,
+        until: Instant,
+    ) -> Vec<MemberId> {
+        loop {
+            let progress = self.read_progress(leader, self.cluster.status_timeout);
+            let mut confirmed = Vec::new();
+            if let Some(details) = progress.await {
+                let is_leader = details.status.as_ref().is_some_and(Status::is_leader);
+                if is_leader && details.http_error.is_some() {
+                    return wanted;
+                }
+                let matched = &details.matched;
+                let is_newer = |id: &&MemberId| matched.get(*id).is_some_and(|at| *at > index);
+                confirmed.extend(wanted.iter().filter(is_newer).cloned());
+            }
+            if confirmed.len() == wanted.len() || Instant::now() >= until {
+                return confirmed;
+            }
+            tokio::time::sleep(NEXT_TRY).await;
+        }
     }
 }

@@ -17,8 +17,8 @@ use super::{
     session::AuthStatus,
 };
 use crate::common::{
+    backend::Poll,
     node::{NodeStatus, membership_source},
-    observation::Poll,
 };
 
 /// `quota_bytes`: from the member's metrics, if its status has none.
@@ -181,7 +181,8 @@ fn progress(poll: &Poll<'_, Etcd>, started: &BTreeSet<MemberId>) -> BTreeMap<Mem
             .any(|node| node.id() == Some(id) && node.answered())
     };
     contact.retain(|id, _| learners.contains(id) || !answers(id));
-    let (silent, now) = (&poll.state.memory.silent, Instant::now());
+    let silent = &poll.state.memory.silent;
+    let now = Instant::now();
     let is_lost = |id: &MemberId| silent.is_lost(id, poll.leader_id(), now);
     let rows = started
         .iter()

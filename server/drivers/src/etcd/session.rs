@@ -7,11 +7,27 @@ use std::{
     time::{Duration, Instant},
 };
 
+use prost::Message;
 use quorate_model::{Capability, Note, Secret, Verb};
+use rustls::pki_types::{CertificateDer, pem::PemObject};
 use url::Url;
+use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
-use super::{api::Api, sign_in};
-use crate::{Connection, Login, common::recent::Recent};
+use super::{
+    answers::{Authenticated, User},
+    api::{
+        AUTHENTICATE, Api, ApiError, AuthenticateRequest, RANGE, RangeRequest, USER_GET,
+        UserRequest, call,
+    },
+};
+use crate::{
+    ConnectionSettings, Login,
+    common::{
+        recent::Recent,
+        wire_text::{SENTENCE, one_line},
+    },
+    http::{RequestError, grpc::decode},
+};
 
 /// A token lives 300 s unless configured otherwise.
 const RENEW_AFTER: Duration = Duration::from_secs(240);
@@ -80,12 +96,12 @@ impl SessionState {
 }
 
 impl Session {
-    pub fn new(connection: &Connection) -> Self {
+    pub fn new(connection: &ConnectionSettings) -> Self {
         let certificate = connection.client_pem.as_ref();
         Self {
             login: connection.login.clone(),
             fixed: connection.token.clone(),
-            certificate_name: certificate.and_then(sign_in::common_name),
+            certificate_name: certificate.and_then(common_name),
             has_certificate: certificate.is_some(),
             state: Mutex::new(SessionState::new(connection.token.clone())),
         }
@@ -172,10 +188,11 @@ impl Session {
     /// the status and the token stay, because the token may still be valid.
     pub async fn sign_in(&self, api: &Api, url: &Url, wait: Duration) {
         let found = match &self.login {
-            Some(login) => sign_in::with_password(api, login, url, wait).await,
+            Some(login) => sign_in_with_password(api, login, url, wait).await,
             None => {
-                let (token, has_name) = (self.fixed.as_ref(), self.certificate_name.is_some());
-                let status = sign_in::without_password(api, token, has_name, url, wait).await;
+                let token = self.fixed.as_ref();
+                let has_name = self.certificate_name.is_some();
+                let status = sign_in_without_password(api, token, has_name, url, wait).await;
                 status.map(|status| (status, None))
             }
         };
@@ -257,3 +274,84 @@ impl Session {
 const NO_DEMOTION: &str = "etcd cannot turn a voter into a learner. Remove it, empty its data directory, and add it again as a learner.";
 const ONE_LEARNER: &str =
     "etcd accepts one learner at a time. You must start its process yourself.";
+
+/// Also returns the new token. The call has no token, because an old one could make it wait.
+pub(super) async fn sign_in_with_password(
+    api: &Api,
+    login: &Login,
+    url: &Url,
+    wait: Duration,
+) -> Result<(AuthStatus, Option<Secret>), ApiError> {
+    let request = AuthenticateRequest {
+        name: login.username.clone(),
+        password: login.password.reveal().to_owned(),
+    };
+    let request = call(url, AUTHENTICATE, request.encode_to_vec(), None, wait);
+    let token = match api.read(request).await {
+        Ok(response) => decode::<Authenticated>(&response)?.token,
+        Err(ApiError::Failed(error)) if error.contains("authentication is not enabled") => {
+            return Ok((AuthStatus::Open, None));
+        }
+        Err(ApiError::Failed(error)) if error.contains("authentication failed") => {
+            let why = "wrong name or password".to_owned();
+            return Ok((AuthStatus::Refused(why), None));
+        }
+        Err(other) => return Err(other),
+    };
+    if token.is_empty() {
+        return Err(RequestError::Shape("it has no token".to_owned()).into());
+    }
+    let token = Secret::new(token);
+    // Every user may read their own roles.
+    let request = UserRequest {
+        name: login.username.clone(),
+    };
+    let request = call(url, USER_GET, request.encode_to_vec(), Some(&token), wait);
+    let user = api.read(request).await.ok();
+    let user = user.and_then(|response| decode::<User>(&response).ok());
+    // If the roles are unknown and root is missing, etcd refuses the change itself.
+    let root = user.is_none_or(|user| user.roles.iter().any(|role| role == "root"));
+    Ok((AuthStatus::SignedIn { root }, Some(token)))
+}
+
+/// Reads a key that nobody uses. etcd allows that only if authentication is off, or if the user of the
+/// token or of the client certificate may read it. `has_name`: the certificate names a user.
+pub(super) async fn sign_in_without_password(
+    api: &Api,
+    token: Option<&Secret>,
+    has_name: bool,
+    url: &Url,
+    wait: Duration,
+) -> Result<AuthStatus, ApiError> {
+    let request = RangeRequest {
+        key: vec![0],
+        is_serializable: true,
+        is_count_only: true,
+    };
+    let request = call(url, RANGE, request.encode_to_vec(), token, wait);
+    let may_read = match api.read(request).await {
+        Ok(_) => true,
+        Err(ApiError::Failed(error)) if error.contains("permission denied") => false,
+        Err(ApiError::Failed(error)) if error.asks_for_sign_in() => return Ok(AuthStatus::Needed),
+        Err(ApiError::Failed(error)) if error.refuses_token() => {
+            return Ok(AuthStatus::Refused("the token is not valid".to_owned()));
+        }
+        Err(other) => return Err(other),
+    };
+    Ok(match token {
+        Some(_) => AuthStatus::Token,
+        None if may_read => AuthStatus::Open,
+        // The role root may read every key.
+        None if has_name => AuthStatus::SignedIn { root: false },
+        None => AuthStatus::Needed,
+    })
+}
+
+/// The common name of the first certificate in `pem`.
+pub(super) fn common_name(pem: &Secret) -> Option<String> {
+    let mut chain = CertificateDer::pem_slice_iter(pem.reveal().as_bytes());
+    let der = chain.next()?.ok()?;
+    let (_, certificate) = X509Certificate::from_der(&der).ok()?;
+    let name = certificate.subject().iter_common_name().next()?;
+    Some(one_line(name.as_str().ok()?, SENTENCE))
+}

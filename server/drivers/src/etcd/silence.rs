@@ -61,14 +61,16 @@ mod tests {
 
     /// Whether `b` is lost after each reading: its second, the leader, and the count of `b`.
     fn lost_after(readings: &[(u64, &str, Option<&str>)]) -> Vec<bool> {
-        let (member, start) = (MemberId::from("b"), Instant::now());
+        let member = MemberId::from("b");
+        let start = Instant::now();
         let mut silent = SilentMembers {
             watched: BTreeSet::from([member.clone()]),
             ..SilentMembers::default()
         };
         let mut results = Vec::new();
         for &(second, leader, count) in readings {
-            let (leader, now) = (MemberId::from(leader), start + Duration::from_secs(second));
+            let leader = MemberId::from(leader);
+            let now = start + Duration::from_secs(second);
             let row = count.map(|count| (member.clone(), count.to_owned()));
             silent.learn(&leader, &row.into_iter().collect(), now);
             results.push(silent.is_lost(&member, Some(&leader), now));

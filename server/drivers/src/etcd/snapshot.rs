@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use quorate_driver_api::{Applied, Exchange, SnapshotTarget};
 use quorate_limits::SNAPSHOT_SILENCE;
 use quorate_model::{MemberId, Step};
 use serde_json::json;
@@ -12,21 +13,20 @@ use url::Url;
 use super::{
     Etcd,
     answers::SnapshotChunk,
-    api::call,
+    api::{SNAPSHOT, call},
     etcd_error::{ChangeEffect, EtcdError},
-    requests::SNAPSHOT,
 };
 use crate::{
-    Applied, Exchange, SnapshotTarget,
     common::{
         outcome::{leader_unknown, not_sent, snapshot_saved},
         polling::leader_of,
     },
     http::{
-        HttpError, address_of,
+        RequestError, address_of,
         grpc::{GrpcFailure, GrpcStream, decode},
     },
-    snapshot::{self, PartFile, SnapshotFailure, failed_snapshot},
+    snapshot,
+    snapshot::{PartFile, SnapshotFailure, failed_snapshot},
 };
 
 impl Etcd {
@@ -39,18 +39,19 @@ impl Etcd {
             Some(address) => self.cluster.state().member_with_raft_address(address),
             None => Some(leader),
         };
-        let Some(source) = source else {
+        let Some((member, url)) = source else {
             let text = "The client address of the member to read from is unknown.";
             return not_sent("address-unknown", text);
         };
-        self.save_member(source, self.cluster.change_timeout, target)
+        self.save_member(member, url, self.cluster.change_timeout, target)
             .await
     }
 
     /// Needs no leader. `wait` is the timeout until the member begins to send.
     pub(super) async fn save_member(
         &self,
-        (member, url): (MemberId, Url),
+        member: MemberId,
+        url: Url,
         wait: Duration,
         target: &SnapshotTarget,
     ) -> Applied {
@@ -70,7 +71,8 @@ impl Etcd {
                 snapshot_saved(
                     Exchange { sent, received },
                     verified,
-                    (member, None),
+                    member,
+                    None,
                     &target.file,
                 )
             }
@@ -103,7 +105,7 @@ async fn next_chunk(stream: &mut GrpcStream) -> Result<Option<Vec<u8>>, GrpcFail
     let message = stream
         .message(Duration::from_secs(SNAPSHOT_SILENCE.most))
         .await;
-    if matches!(message, Err(GrpcFailure::Http(HttpError::TimedOut(_)))) {
+    if matches!(message, Err(GrpcFailure::Http(RequestError::TimedOut(_)))) {
         SNAPSHOT_SILENCE.count_reached();
     }
     let blob = message?.map(|message| read_blob(&message));
@@ -111,10 +113,10 @@ async fn next_chunk(stream: &mut GrpcStream) -> Result<Option<Vec<u8>>, GrpcFail
 }
 
 /// An endless stream of empty chunks would reach no limit.
-fn read_blob(message: &[u8]) -> Result<Vec<u8>, HttpError> {
+fn read_blob(message: &[u8]) -> Result<Vec<u8>, RequestError> {
     let blob = decode::<SnapshotChunk>(message)?.blob;
     if blob.is_empty() {
-        Err(HttpError::Shape("a chunk has no data".to_owned()))
+        Err(RequestError::Shape("a chunk has no data".to_owned()))
     } else {
         Ok(blob)
     }

@@ -362,7 +362,8 @@ mod tests {
 
     #[test]
     fn link_is_broken_from_second_reading_until_active() {
-        let (mut survey, none) = (Survey::new(), BTreeSet::new());
+        let mut survey = Survey::new();
+        let none = BTreeSet::new();
         let mut broken_after = |metrics: AllMetrics, suspected| {
             update_links(&mut survey, &metrics, suspected);
             survey

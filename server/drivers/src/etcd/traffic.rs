@@ -69,8 +69,9 @@ pub(super) fn series<'a>(
 
 pub(super) fn label<'a>(labels: &'a str, name: &str) -> Option<&'a str> {
     let mut labels = labels.split(',');
-    labels.find_map(|it| {
-        it.strip_prefix(name)?
+    labels.find_map(|label| {
+        label
+            .strip_prefix(name)?
             .strip_prefix("=\"")?
             .strip_suffix('"')
     })

@@ -6,7 +6,7 @@ use std::time::Duration;
 use url::Url;
 
 use super::{answers::MemberEntry, api::ApiError, pages::page};
-use crate::http::{self, Client, HttpError, Reply};
+use crate::http::{self, Client, Reply, RequestError};
 
 /// The default peer port.
 const PEER_PORT: u16 = 2380;
@@ -22,17 +22,17 @@ pub(super) fn peer_port(url: &Url, list: &[MemberEntry]) -> Option<ApiError> {
 pub(super) async fn cause(client: &Client, url: &Url, error: ApiError, wait: Duration) -> ApiError {
     let port = port_of(url);
     let why = match error {
-        ApiError::Http(HttpError::Untrusted(_)) if port == PEER_PORT => {
+        ApiError::Http(RequestError::Untrusted(_)) if port == PEER_PORT => {
             return ApiError::PeerPort(port);
         }
         ApiError::Http(
-            why @ (HttpError::Broken
-            | HttpError::Handshake(_)
-            | HttpError::NeedsTls
-            | HttpError::NotGrpc
-            | HttpError::NotTls
-            | HttpError::Status { .. }
-            | HttpError::Unreachable(_)),
+            why @ (RequestError::Broken
+            | RequestError::Handshake(_)
+            | RequestError::NeedsTls
+            | RequestError::NotGrpc
+            | RequestError::NotTls
+            | RequestError::Status { .. }
+            | RequestError::Unreachable(_)),
         ) => why,
         other => return other,
     };
@@ -42,12 +42,15 @@ pub(super) async fn cause(client: &Client, url: &Url, error: ApiError, wait: Dur
     );
     let is_plain = plain
         .as_ref()
-        .is_ok_and(|reply| reply.problem() != Some(HttpError::NeedsTls));
+        .is_ok_and(|reply| reply.problem() != Some(RequestError::NeedsTls));
     // A server that requires a client certificate may close the connection before it reports that.
     let is_tls = !is_plain
         && matches!(
             tls,
-            Ok(_) | Err(HttpError::Handshake(_) | HttpError::Untrusted(_) | HttpError::Broken)
+            Ok(_)
+                | Err(RequestError::Handshake(_)
+                    | RequestError::Untrusted(_)
+                    | RequestError::Broken)
         );
     let has_peer_page = plain
         .iter()
@@ -58,13 +61,13 @@ pub(super) async fn cause(client: &Client, url: &Url, error: ApiError, wait: Dur
         return ApiError::PeerPort(port);
     }
     ApiError::Http(match (url.scheme(), tls) {
-        ("http", _) if is_tls => HttpError::NeedsTls,
-        ("https", _) if is_plain => HttpError::NotTls,
+        ("http", _) if is_tls => RequestError::NeedsTls,
+        ("https", _) if is_plain => RequestError::NotTls,
         // HTTP/2 sends at once, and so often misses why the server ends the handshake.
-        ("https", Err(reason @ (HttpError::Handshake(_) | HttpError::Unreachable(_))))
+        ("https", Err(reason @ (RequestError::Handshake(_) | RequestError::Unreachable(_))))
             if matches!(
                 why,
-                HttpError::Broken | HttpError::Handshake(_) | HttpError::Unreachable(_)
+                RequestError::Broken | RequestError::Handshake(_) | RequestError::Unreachable(_)
             ) =>
         {
             reason
@@ -78,12 +81,12 @@ async fn read_peer_page(
     url: &Url,
     scheme: &str,
     wait: Duration,
-) -> Result<Reply, HttpError> {
+) -> Result<Reply, RequestError> {
     let mut members = page(url, "members");
     members
         .set_scheme(scheme)
         .and_then(|()| members.set_port(Some(port_of(url))))
-        .map_err(|()| HttpError::Request("the address has no host".to_owned()))?;
+        .map_err(|()| RequestError::Request("the address has no host".to_owned()))?;
     client.get(&members).within(wait).send().await
 }
 

@@ -18,7 +18,7 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use url::{Host, Url};
 
 use super::{is_loopback, origin};
-use crate::{Connection, discovery::names::HostResolver};
+use crate::{ConnectionSettings, discovery::names::HostResolver};
 
 /// Metadata services, which give cloud credentials to any caller: AWS, Alibaba, Oracle, Azure,
 /// Google, Scaleway. Those at 169.254.169.254 are link-local and refused anyway.
@@ -133,7 +133,7 @@ pub(crate) struct AddressPolicy {
 }
 
 impl AddressPolicy {
-    pub(super) fn new(connection: &Connection) -> Self {
+    pub(super) fn new(connection: &ConnectionSettings) -> Self {
         let seeds = connection.seeds.iter();
         let seeds: Vec<Url> = seeds.filter_map(|seed| origin(seed).ok()).collect();
         // Until a member has answered, only the configuration shows whether the cluster is local.
@@ -201,7 +201,8 @@ pub(super) struct CheckedResolver {
 
 impl Resolve for CheckedResolver {
     fn resolve(&self, name: Name) -> Resolving {
-        let (names, policy) = (self.names.clone(), Arc::clone(&self.policy));
+        let names = self.names.clone();
+        let policy = Arc::clone(&self.policy);
         Box::pin(async move {
             let found: Vec<SocketAddr> = match names {
                 Some(names) => names.resolve(name).await?.collect(),

@@ -13,7 +13,7 @@ use crate::common::wire_text::one_line;
 /// Why a call returned no usable response. Never contains a secret: only addresses, statuses, and
 /// the shortened text of the other side.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum HttpError {
+pub enum RequestError {
     #[error("connection refused")]
     Refused,
     #[error("no connection within {} ms", .0.as_millis())]
@@ -62,7 +62,7 @@ pub enum HttpError {
     Request(String),
 }
 
-impl HttpError {
+impl RequestError {
     /// The reasons of [`Self::Untrusted`] that have a remedy of their own.
     pub(crate) const UNKNOWN_AUTHORITY: &'static str = "signed by an unknown authority";
     pub(crate) const OTHER_HOST_NAME: &'static str = "issued for another host name";
@@ -320,31 +320,31 @@ pub(super) fn chain<'a>(
     })
 }
 
-fn from_source(error: &(dyn Error + 'static)) -> Option<HttpError> {
+fn from_source(error: &(dyn Error + 'static)) -> Option<RequestError> {
     if let Some(tls) = error.downcast_ref::<rustls::Error>() {
         return Some(from_tls_error(tls));
     }
     if let Some(error) = error.downcast_ref::<io::Error>()
         && error.kind() == io::ErrorKind::ConnectionRefused
     {
-        return Some(HttpError::Refused);
+        return Some(RequestError::Refused);
     }
     // These two error types of the HTTP library are private, so only their texts identify them.
     let text = error.to_string();
     if text.starts_with("dns error") || text.contains("failed to lookup address") {
-        return Some(HttpError::NameNotFound);
+        return Some(RequestError::NameNotFound);
     }
     (text.starts_with("invalid HTTP") || text.starts_with("message head is too large"))
-        .then_some(HttpError::NotHttp)
+        .then_some(RequestError::NotHttp)
 }
 
-fn from_tls_error(error: &rustls::Error) -> HttpError {
+fn from_tls_error(error: &rustls::Error) -> RequestError {
     use rustls::{CertificateError as Certificate, Error as Tls};
     match error {
-        Tls::InvalidCertificate(why) => HttpError::Untrusted(match why {
-            Certificate::UnknownIssuer => HttpError::UNKNOWN_AUTHORITY.to_owned(),
+        Tls::InvalidCertificate(why) => RequestError::Untrusted(match why {
+            Certificate::UnknownIssuer => RequestError::UNKNOWN_AUTHORITY.to_owned(),
             Certificate::NotValidForNameContext { presented, .. } => other_host_name(presented),
-            Certificate::NotValidForName => HttpError::OTHER_HOST_NAME.to_owned(),
+            Certificate::NotValidForName => RequestError::OTHER_HOST_NAME.to_owned(),
             Certificate::Expired | Certificate::ExpiredContext { .. } => "expired".to_owned(),
             Certificate::NotValidYet | Certificate::NotValidYetContext { .. } => {
                 "not valid yet".to_owned()
@@ -355,8 +355,8 @@ fn from_tls_error(error: &rustls::Error) -> HttpError {
             }
             other => other.to_string().chars().take(120).collect(),
         }),
-        Tls::InvalidMessage(_) => HttpError::NotTls,
-        other => HttpError::Handshake(other.to_string()),
+        Tls::InvalidMessage(_) => RequestError::NotTls,
+        other => RequestError::Handshake(other.to_string()),
     }
 }
 
@@ -365,7 +365,7 @@ fn other_host_name(presented: &[String]) -> String {
     let mut names = presented
         .iter()
         .filter_map(|name| name.strip_prefix("DnsName(\"")?.strip_suffix("\")"));
-    let reason = HttpError::OTHER_HOST_NAME;
+    let reason = RequestError::OTHER_HOST_NAME;
     match names.find(|name| *name != "localhost" && DnsName::try_from(*name).is_ok()) {
         Some(name) => {
             format!("{reason}; if all members share this name, set tls_server_name = \"{name}\"")

@@ -27,7 +27,7 @@ use tonic::{
 };
 use url::Url;
 
-use super::{Connections, HttpError};
+use super::{Connections, RequestError};
 use crate::common::wire_text::one_line;
 
 /// How much is read of a response that is not gRPC.
@@ -36,7 +36,7 @@ const EXCERPT: usize = 4096;
 /// Why a call returned no message.
 #[derive(Clone, Debug)]
 pub(crate) enum GrpcFailure {
-    Http(HttpError),
+    Http(RequestError),
     /// An error that the service reported, shortened.
     Service {
         code: Code,
@@ -69,7 +69,8 @@ pub(crate) struct GrpcStream {
 impl GrpcCall<'_> {
     /// The only message of the response.
     pub(crate) async fn send(self, connections: &Connections) -> Result<Bytes, GrpcFailure> {
-        let (wait, most_bytes) = (self.wait, self.most_bytes);
+        let wait = self.wait;
+        let most_bytes = self.most_bytes;
         let path = PathAndQuery::from_static(self.path);
         let (mut grpc, request) = self.prepare(connections).map_err(GrpcFailure::Http)?;
         let slot = connections.acquire_slot(wait).await;
@@ -80,7 +81,8 @@ impl GrpcCall<'_> {
 
     /// Waits for the headers of a response with many messages.
     pub(crate) async fn stream(self, connections: &Connections) -> Result<GrpcStream, GrpcFailure> {
-        let (wait, most_bytes) = (self.wait, self.most_bytes);
+        let wait = self.wait;
+        let most_bytes = self.most_bytes;
         let path = PathAndQuery::from_static(self.path);
         let (mut grpc, request) = self.prepare(connections).map_err(GrpcFailure::Http)?;
         let response = timeout(wait, grpc.server_streaming(request, path, BytesCodec)).await;
@@ -93,9 +95,9 @@ impl GrpcCall<'_> {
     fn prepare(
         self,
         connections: &Connections,
-    ) -> Result<(Grpc<ReqwestTransport>, Request<Vec<u8>>), HttpError> {
+    ) -> Result<(Grpc<ReqwestTransport>, Request<Vec<u8>>), RequestError> {
         let uri = Uri::try_from(self.origin.as_str())
-            .map_err(|_| HttpError::Request("no address for gRPC".to_owned()))?;
+            .map_err(|_| RequestError::Request("no address for gRPC".to_owned()))?;
         let mut request = Request::new(self.message);
         if let Some(deadline) = self.deadline {
             request.set_timeout(deadline);
@@ -103,7 +105,7 @@ impl GrpcCall<'_> {
         if let Some((name, secret)) = self.credential {
             let mut value: AsciiMetadataValue = secret.reveal().parse().map_err(|_| {
                 let why = "the token contains characters that are not allowed in a header";
-                HttpError::Request(why.to_owned())
+                RequestError::Request(why.to_owned())
             })?;
             value.set_sensitive(true);
             request.metadata_mut().insert(name, value);
@@ -126,8 +128,8 @@ impl GrpcStream {
 }
 
 /// Decodes a message of a response.
-pub(crate) fn decode<M: Message + Default>(message: &[u8]) -> Result<M, HttpError> {
-    M::decode(message).map_err(|error| HttpError::Shape(excerpt(&error.to_string())))
+pub(crate) fn decode<M: Message + Default>(message: &[u8]) -> Result<M, RequestError> {
+    M::decode(message).map_err(|error| RequestError::Shape(excerpt(&error.to_string())))
 }
 
 /// `result` is `None` after a timeout.
@@ -136,14 +138,14 @@ fn interpret<T>(
     wait: Duration,
     most_bytes: usize,
 ) -> Result<T, GrpcFailure> {
-    let result = result.ok_or(GrpcFailure::Http(HttpError::TimedOut(wait)))?;
+    let result = result.ok_or(GrpcFailure::Http(RequestError::TimedOut(wait)))?;
     result.map_err(|status| from_status(&status, wait, most_bytes))
 }
 
 fn from_status(status: &Status, wait: Duration, most_bytes: usize) -> GrpcFailure {
     let mut next = status.source();
     while let Some(present) = next {
-        if let Some(wire) = present.downcast_ref::<HttpError>() {
+        if let Some(wire) = present.downcast_ref::<RequestError>() {
             return GrpcFailure::Http(wire.clone());
         }
         if let Some(error) = present.downcast_ref::<reqwest::Error>() {
@@ -154,11 +156,11 @@ fn from_status(status: &Status, wait: Duration, most_bytes: usize) -> GrpcFailur
     match status.code() {
         // Errors that tonic itself creates for a response it cannot read.
         Code::Internal if status.source().is_some() || status.metadata().is_empty() => {
-            GrpcFailure::Http(HttpError::Shape(excerpt(status.message())))
+            GrpcFailure::Http(RequestError::Shape(excerpt(status.message())))
         }
         // Services use this code too.
         Code::OutOfRange if status.message().contains("message length too large") => {
-            GrpcFailure::Http(HttpError::TooLarge(most_bytes))
+            GrpcFailure::Http(RequestError::TooLarge(most_bytes))
         }
         code => GrpcFailure::Service {
             code,
@@ -173,12 +175,12 @@ fn excerpt(text: &str) -> String {
 
 /// The error below gRPC. If a peer does not speak HTTP/2, the framing layer notices it. Only the
 /// text identifies its errors, and the TLS errors that pass through it.
-fn transport_error(error: &reqwest::Error, wait: Duration) -> HttpError {
+fn transport_error(error: &reqwest::Error, wait: Duration) -> RequestError {
     let mut next: Option<&(dyn Error + 'static)> = Some(error);
     while let Some(present) = next {
         let text = present.to_string();
         if text.starts_with("connection error detected") {
-            return HttpError::NotGrpc;
+            return RequestError::NotGrpc;
         }
         // In TLS 1.3 a client certificate is refused only after the handshake, when HTTP/2 has
         // begun.
@@ -197,14 +199,16 @@ fn transport_error(error: &reqwest::Error, wait: Duration) -> HttpError {
             .strip_prefix("received fatal alert: ")
             .filter(is_refusal)
         {
-            return HttpError::Handshake(format!("the server reports {alert}"));
+            return RequestError::Handshake(format!("the server reports {alert}"));
         }
         if text == "tls handshake eof" {
-            return HttpError::Handshake("the connection was closed without a response".to_owned());
+            return RequestError::Handshake(
+                "the connection was closed without a response".to_owned(),
+            );
         }
         next = present.source();
     }
-    HttpError::of(error, wait)
+    RequestError::of(error, wait)
 }
 
 /// Transport for tonic: sends one HTTP/2 request with reqwest.
@@ -214,21 +218,21 @@ struct ReqwestTransport {
     wait: Duration,
 }
 
-type TransportResult = Result<http::Response<tonic::body::Body>, HttpError>;
+type TransportResult = Result<http::Response<tonic::body::Body>, RequestError>;
 
 impl Service<http::Request<tonic::body::Body>> for ReqwestTransport {
     type Response = http::Response<tonic::body::Body>;
-    type Error = HttpError;
+    type Error = RequestError;
     type Future = Pin<Box<dyn Future<Output = TransportResult> + Send>>;
 
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), HttpError>> {
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), RequestError>> {
         Poll::Ready(Ok(()))
     }
 
     fn call(&mut self, request: http::Request<tonic::body::Body>) -> Self::Future {
         let Self { client, wait } = self.clone();
         Box::pin(async move {
-            let malformed = || HttpError::Request("the request cannot be sent".to_owned());
+            let malformed = || RequestError::Request("the request cannot be sent".to_owned());
             let (head, body) = request.into_parts();
             let body = body.collect().await.map_err(|_| malformed())?.to_bytes();
             let request = http::Request::from_parts(head, body);
@@ -252,9 +256,10 @@ async fn require_grpc(response: http::Response<reqwest::Body>) -> TransportResul
     let body = match body {
         Ok(body) => body.to_bytes(),
         Err(error) if error.is::<LengthLimitError>() => Bytes::new(),
-        Err(_) => return Err(HttpError::Broken),
+        Err(_) => return Err(RequestError::Broken),
     };
-    Err(HttpError::of_status(status, location.as_deref(), &body).unwrap_or(HttpError::NotGrpc))
+    Err(RequestError::of_status(status, location.as_deref(), &body)
+        .unwrap_or(RequestError::NotGrpc))
 }
 
 /// Removes the details of an error. Quorate does not read them, and tonic panics if they are not Base64.

@@ -42,7 +42,9 @@ pub(super) async fn allowed_addresses(
             let name = host.parse().ok()?;
             let resolving = resolver.resolve(name);
             let found = resolving.await.ok()?;
-            found.map(|it| SocketAddr::new(it.ip(), port)).collect()
+            found
+                .map(|address| SocketAddr::new(address.ip(), port))
+                .collect()
         }
     };
     Some(addresses)

@@ -65,8 +65,9 @@ impl RateLimits {
     /// Whether any path of the server at `origin` is paused, or was recently.
     pub fn was_limited(&self, origin: &str, now: Instant) -> bool {
         let pauses = self.pauses();
-        let mut paths = pauses.iter();
-        paths.any(|((server, _), pause)| server == origin && pause.is_remembered(now))
+        pauses
+            .iter()
+            .any(|((server, _), pause)| server == origin && pause.is_remembered(now))
     }
 
     fn pauses(&self) -> MutexGuard<'_, Recent<(String, String), Pause>> {
@@ -103,7 +104,8 @@ mod tests {
         let headers: HeaderMap = headers
             .map(|(name, value)| (name, HeaderValue::from_static(value)))
             .collect();
-        let (limits, start) = (RateLimits::default(), Instant::now());
+        let limits = RateLimits::default();
+        let start = Instant::now();
         let url = Url::parse("http://a:1/status").unwrap();
         let mut sent = Vec::new();
         for second in 0..120 {
@@ -132,7 +134,8 @@ mod tests {
 
     #[test]
     fn limit_outlasts_its_pause_and_spares_other_paths() {
-        let (limits, start) = (RateLimits::default(), Instant::now());
+        let limits = RateLimits::default();
+        let start = Instant::now();
         let url = |path: &str| Url::parse(&format!("http://a:1/{path}")).unwrap();
         limits.pause(&url("status"), &HeaderMap::new(), start);
         assert!(!limits.is_paused(&url("health"), start));

@@ -14,8 +14,6 @@ use rustls::CertificateError;
 use time::{OffsetDateTime, format_description::well_known::Rfc2822};
 use x509_parser::{certificate::X509Certificate, prelude::FromDer};
 
-use crate::clock;
-
 /// More than the hosts of one program. Beyond it, the server called longest ago is forgotten.
 const MAX_SERVERS: usize = 512;
 /// How many measurements must agree that a clock is wrong. One may be off because a process or a
@@ -40,12 +38,19 @@ pub(crate) struct ServerFacts {
     pub was_rate_limited: bool,
 }
 
+/// Only a new TLS session shows the present certificate of a server.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TlsSession {
+    New,
+    MayBeReused,
+}
+
 /// The servers of one cluster, by origin.
 #[derive(Debug, Default)]
-pub(super) struct KnownServers(Mutex<HashMap<String, Server>>);
+pub(super) struct KnownServers(Mutex<HashMap<String, KnownServer>>);
 
 #[derive(Debug)]
-struct Server {
+struct KnownServer {
     called: Instant,
     certificate_expires: Option<Timestamp>,
     /// The last time that a new session was begun to see the certificate.
@@ -57,32 +62,34 @@ struct Server {
 impl KnownServers {
     pub fn facts(&self, origin: &str) -> ServerFacts {
         let servers = self.servers();
-        servers.get(origin).map_or_else(ServerFacts::default, |it| {
-            let offsets = it.clock_offsets_ms.iter().map(|(_, offset)| *offset);
-            let least = offsets.min_by_key(|offset| offset.unsigned_abs());
-            ServerFacts {
-                certificate_expires: it.certificate_expires,
-                clock_offset_ms: least.filter(|_| it.clock_offsets_ms.len() >= MEASUREMENTS),
-                ..ServerFacts::default()
-            }
-        })
+        servers
+            .get(origin)
+            .map_or_else(ServerFacts::default, |server| {
+                let offsets = server.clock_offsets_ms.iter().map(|(_, offset)| *offset);
+                let least = offsets.min_by_key(|offset| offset.unsigned_abs());
+                ServerFacts {
+                    certificate_expires: server.certificate_expires,
+                    clock_offset_ms: least
+                        .filter(|_| server.clock_offsets_ms.len() >= MEASUREMENTS),
+                    ..ServerFacts::default()
+                }
+            })
     }
 
-    /// Records a response to a request that was sent `elapsed` ago. `is_new`: it began a new TLS
-    /// session, so that the certificate is the current one.
+    /// Records a response to a request that was sent `elapsed` ago.
     pub fn answered(
         &self,
         origin: &str,
         response: &reqwest::Response,
         elapsed: Duration,
-        is_new: bool,
+        session: TlsSession,
     ) {
         let shown = response.extensions().get::<reqwest::tls::TlsInfo>();
         let certificate = shown.and_then(reqwest::tls::TlsInfo::peer_certificate);
         let expires = certificate.and_then(certificate_end);
-        let offset = clock_offset(response.headers(), clock::now(), elapsed);
+        let offset = clock_offset(response.headers(), quorate_clock::now(), elapsed);
         self.update(origin, |server| {
-            if is_new || server.certificate_expires.is_none() {
+            if session == TlsSession::New || server.certificate_expires.is_none() {
                 server.certificate_expires = expires;
             }
             if let Some(offset) = offset {
@@ -127,7 +134,7 @@ impl KnownServers {
         due
     }
 
-    fn update(&self, origin: &str, change: impl FnOnce(&mut Server)) {
+    fn update(&self, origin: &str, change: impl FnOnce(&mut KnownServer)) {
         let now = Instant::now();
         let mut servers = self.servers();
         if !servers.contains_key(origin) && servers.len() >= MAX_SERVERS {
@@ -136,7 +143,7 @@ impl KnownServers {
                 servers.remove(&oldest);
             }
         }
-        let server = servers.entry(origin.to_owned()).or_insert(Server {
+        let server = servers.entry(origin.to_owned()).or_insert(KnownServer {
             called: now,
             certificate_expires: None,
             certificate_checked: now,
@@ -146,12 +153,12 @@ impl KnownServers {
         change(server);
     }
 
-    fn servers(&self) -> MutexGuard<'_, HashMap<String, Server>> {
+    fn servers(&self) -> MutexGuard<'_, HashMap<String, KnownServer>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Server {
+impl KnownServer {
     fn add_clock_offset(&mut self, offset_ms: i64) {
         let offsets = &mut self.clock_offsets_ms;
         let is_same_poll = offsets
@@ -169,7 +176,7 @@ impl Server {
 
 /// Whether a certificate is in its last 30 days.
 pub(crate) fn ends_soon(expires: Timestamp) -> bool {
-    expires.since(clock::now()) < Thresholds::default().certificate_warn_ms
+    expires.since(quorate_clock::now()) < Thresholds::default().certificate_warn_ms
 }
 
 /// The end of a certificate (DER); `None` if it is malformed.

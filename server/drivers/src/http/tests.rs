@@ -4,10 +4,10 @@ use super::*;
 use crate::Kind;
 
 /// Settings for a cluster at `http://127.0.0.1:8200`.
-pub(super) fn connection() -> Connection {
-    Connection {
+pub(super) fn connection() -> ConnectionSettings {
+    ConnectionSettings {
         change_timeout: Duration::from_secs(5),
-        ..Connection::new(
+        ..ConnectionSettings::new(
             "bao",
             Kind::Openbao,
             vec!["http://127.0.0.1:8200".to_owned()],
@@ -83,19 +83,19 @@ fn reports_plain_http_only_beyond_loopback() {
 fn distinguishes_errors_before_and_after_sending() {
     let wait = Duration::from_secs(1);
     for never in [
-        HttpError::Refused,
-        HttpError::ConnectTimedOut(wait),
-        HttpError::NameNotFound,
-        HttpError::Untrusted(String::new()),
-        HttpError::NotTls,
+        RequestError::Refused,
+        RequestError::ConnectTimedOut(wait),
+        RequestError::NameNotFound,
+        RequestError::Untrusted(String::new()),
+        RequestError::NotTls,
     ] {
         assert!(!never.was_sent(), "{never}");
     }
     for perhaps in [
-        HttpError::TimedOut(wait),
-        HttpError::Broken,
-        HttpError::TooLarge(1),
-        HttpError::NotHttp,
+        RequestError::TimedOut(wait),
+        RequestError::Broken,
+        RequestError::TooLarge(1),
+        RequestError::NotHttp,
     ] {
         assert!(perhaps.was_sent(), "{perhaps}");
     }
@@ -133,7 +133,8 @@ async fn every_form_of_address_finds_the_listener() {
     let client = Client::new(&connection()).unwrap();
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let at = listener.local_addr().unwrap();
-    let (connections, wait) = (client.connections(), Duration::from_secs(5));
+    let connections = client.connections();
+    let wait = Duration::from_secs(5);
     for address in [
         format!("{at}"),
         format!("tls:{at}"),

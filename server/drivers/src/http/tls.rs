@@ -16,7 +16,7 @@ use rustls::{
     },
 };
 
-use crate::Connection;
+use crate::ConnectionSettings;
 
 pub(super) static PROVIDER: LazyLock<Arc<CryptoProvider>> =
     LazyLock::new(|| ring::default_provider().into());
@@ -46,7 +46,7 @@ pub enum TlsError {
 /// # Errors
 /// If the certificates cannot be used.
 pub(super) fn client_config(
-    connection: &Connection,
+    connection: &ConnectionSettings,
     protocol: &str,
 ) -> Result<ClientConfig, TlsError> {
     let builder = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER));

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotTarget};
 use quorate_model::{Action, MemberId, Step};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -11,10 +12,10 @@ use url::Url;
 use super::{
     Openbao,
     answers::errors,
-    probe::{TOKEN, api_url},
+    login::TokenStanding,
+    replies::{SNAPSHOT, TOKEN, api_url},
 };
 use crate::{
-    Applied, Exchange, Receipt, SnapshotTarget,
     common::{
         outcome::{
             accepted, interpret_error, leader_unknown, not_sent, refused, reply_record,
@@ -22,11 +23,10 @@ use crate::{
         },
         polling::leader_of,
     },
-    http::{Call, HttpError, Reply},
-    snapshot::{self, PartFile, SnapshotFailure, failed_snapshot, next_chunk},
+    http::{Call, Reply, RequestError},
+    snapshot,
+    snapshot::{PartFile, SnapshotFailure, failed_snapshot, next_chunk},
 };
-
-pub(super) const SNAPSHOT: &str = "sys/storage/raft/snapshot";
 
 impl Openbao {
     pub(super) async fn apply_step(&self, step: &Step, target: &SnapshotTarget) -> Applied {
@@ -37,8 +37,12 @@ impl Openbao {
             return leader_unknown();
         };
         // Before the change, because it is never sent again with another token.
-        self.maintain_token(&leader, false, self.cluster.status_timeout)
-            .await;
+        self.maintain_token(
+            &leader,
+            TokenStanding::NotRejected,
+            self.cluster.status_timeout,
+        )
+        .await;
         match &step.action {
             Action::Promote { member } => {
                 let body = json!({ "server_id": member });
@@ -111,11 +115,12 @@ impl Openbao {
                     "configuration_index": verified.configuration_index,
                 });
                 let seal = self.seal_status(node).await.ok();
-                let seal = seal.map(|(_, it)| (it.seal, it.threshold.map(u64::from)));
+                let seal = seal.map(|(_, status)| (status.seal, status.threshold.map(u64::from)));
                 snapshot_saved(
                     Exchange { sent, received },
                     verified,
-                    (id, seal),
+                    id,
+                    seal,
                     &target.file,
                 )
             }
@@ -137,9 +142,9 @@ impl Openbao {
         call: Call,
         target: &SnapshotTarget,
     ) -> Result<snapshot::Verified, SnapshotFailure> {
-        let http_error = |why: HttpError| {
+        let http_error = |why: RequestError| {
             let refusal = match &why {
-                HttpError::Status { status, text } => refusal(*status, text),
+                RequestError::Status { status, text } => refusal(*status, text),
                 _ => None,
             };
             refusal.unwrap_or_else(|| (why.code(), why.to_string()))

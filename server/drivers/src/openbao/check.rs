@@ -3,17 +3,17 @@
 
 use std::time::Duration;
 
+use quorate_driver_api::Diagnosis;
 use quorate_model::{Kind, Note, Observation};
 use url::Url;
 
-use super::{Openbao, answers::SealStatus, login::TokenSource, token_end::TokenEnd};
+use super::{Openbao, answers::SealStatus, login::session::TokenSource, permissions::TokenEnd};
 use crate::{
-    Diagnosis,
     common::{
-        check::{fine, http_error, problem},
+        check::{failed, fine, http_error},
         polling,
     },
-    http::{HttpError, address_of},
+    http::{RequestError, address_of},
 };
 
 impl Openbao {
@@ -31,7 +31,7 @@ impl Openbao {
             lines.retain(|line| !line.ok);
             let text = "No token is configured. Without one, OpenBao does not report its members.";
             let hint = "Create a policy and a token for Quorate, and set `token_file`. Or let Quorate log in, with [clusters.login].";
-            lines.push(problem("token-missing", text, hint));
+            lines.push(failed("token-missing", text, hint));
         }
         if lines.iter().any(|line| line.ok) {
             self.cluster.state().memory.permissions_at = None;
@@ -48,7 +48,7 @@ impl Openbao {
         lines
     }
 
-    /// Not a problem, because the driver handles either program, whichever is configured.
+    /// Not a failed, because the driver handles either program, whichever is configured.
     fn kind_line(&self, observation: &Observation) -> Option<Diagnosis> {
         let (is, written) = match observation.kind {
             Kind::Vault => ("Vault", "vault"),
@@ -71,7 +71,7 @@ impl Openbao {
         let is_missing = |note: &Note| matches!(note, Note::MissingPermission { .. });
         let is_expiry = |note: &Note| matches!(note, Note::CredentialExpires { .. });
         if !permissions.are_known {
-            lines.push(problem(
+            lines.push(failed(
                 "rights-unknown",
                 "OpenBao did not report the permissions of the token.".to_owned(),
                 "Add this to its policy: path \"sys/capabilities-self\" { capabilities = [\"update\"] }",
@@ -83,7 +83,7 @@ impl Openbao {
             ));
         }
         if let Some(left) = permissions.uses_left {
-            lines.push(problem(
+            lines.push(failed(
                 "token-limited-uses",
                 format!("The token allows only {left} more requests, and each poll needs several."),
                 "Create a token without a limited number of uses: omit -use-limit, or set token_num_uses = 0 in the auth role.",
@@ -108,12 +108,12 @@ impl Openbao {
     }
 }
 
-fn seed_line(seed: &Url, why: Option<&HttpError>) -> Diagnosis {
+fn seed_line(seed: &Url, why: Option<&RequestError>) -> Diagnosis {
     let address = address_of(seed);
     match why {
         None => fine("seed-reached", format!("{address} responds.")),
         // A server without this path is not OpenBao.
-        Some(why @ HttpError::Status { status: 404, .. }) => problem(
+        Some(why @ RequestError::Status { status: 404, .. }) => failed(
             "not-openbao",
             format!("{address} is neither OpenBao nor Vault: {why}."),
             "Check the port and `kind`.",
@@ -137,7 +137,7 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::Connection;
+    use crate::ConnectionSettings;
 
     macro_rules! recorded {
         ($name:literal) => {
@@ -207,10 +207,10 @@ mod tests {
     async fn first_poll_reaches_all_members_from_any_seed() {
         let addresses = four_nodes().await;
         for seed in &addresses {
-            let driver = Openbao::new(Connection {
+            let driver = Openbao::new(ConnectionSettings {
                 token: Some(Secret::new("s.recorded-token")),
                 status_timeout: Duration::from_secs(30),
-                ..Connection::new("recorded", Kind::Openbao, vec![seed.clone()])
+                ..ConnectionSettings::new("recorded", Kind::Openbao, vec![seed.clone()])
             })
             .unwrap();
             let nodes = polling::poll(&driver, Duration::from_secs(60)).await.nodes;

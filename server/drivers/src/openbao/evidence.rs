@@ -5,14 +5,15 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_driver_api::Depth;
 use url::Url;
 
 use super::{
     Openbao,
     answers::{Autopilot, AutopilotServer, HaStatus, go_duration_ms},
     leader::LeaderDetails,
+    login::TokenStanding,
 };
-use crate::Depth;
 
 /// A leader without contact to a member for this time, in milliseconds, does not replicate to it.
 /// Members call their leader every 5 s.
@@ -63,7 +64,8 @@ impl Openbao {
         depth: Depth,
         wait: Duration,
     ) -> Option<LeaderDetails> {
-        self.maintain_token(leader, false, wait / 2).await;
+        self.maintain_token(leader, TokenStanding::NotRejected, wait / 2)
+            .await;
         if self.is_token_check_due() || self.has_new_token() {
             return None;
         }
@@ -168,7 +170,8 @@ mod tests {
 
     #[test]
     fn detects_other_members_roles_and_lost_contact() {
-        let (voter, learner) = (server("1s", "voter"), server("1s", "non-voter"));
+        let voter = server("1s", "voter");
+        let learner = server("1s", "non-voter");
         let known = autopilot(&[("n1", voter.clone()), ("n2", learner.clone())]);
         let later = autopilot(&[("n1", server("2s", "voter")), ("n2", learner)]);
         assert!(have_same_members(&known, &later));

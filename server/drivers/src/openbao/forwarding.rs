@@ -79,7 +79,10 @@ impl Openbao {
             if self.is_vault(&state) {
                 return;
             }
-            let members = state.membership.iter().flat_map(|it| &it.members);
+            let members = state
+                .membership
+                .iter()
+                .flat_map(|membership| &membership.members);
             let members = members.filter(|member| state.leader.as_ref() != Some(&member.id));
             let addresses =
                 members.filter_map(|member| Some((member.id.clone(), state.url_of(&member.id)?)));

@@ -14,7 +14,7 @@ use super::{
     answers::raft_address,
     probe::{NodeResponse, without_forwarding},
 };
-use crate::common::{metrics_page, observation::Poll, wire_text::optional_identifier};
+use crate::common::{backend::Poll, metrics_page, wire_text::optional_identifier};
 
 /// Each node reports this gauge only for itself.
 const OWN_GAUGE: &str = "raft_storage.stats.applied_index";
@@ -65,8 +65,10 @@ impl Openbao {
 }
 
 pub(super) fn own_id(metrics: Metrics) -> Option<MemberId> {
-    let mut gauges = metrics.gauges.into_iter();
-    let own = gauges.find(|gauge| gauge.name.ends_with(OWN_GAUGE))?;
+    let own = metrics
+        .gauges
+        .into_iter()
+        .find(|gauge| gauge.name.ends_with(OWN_GAUGE))?;
     own.labels.peer_id.map(MemberId)
 }
 
@@ -113,16 +115,20 @@ fn moved(
 ) -> Option<MemberId> {
     let is_answering = |member: &&Member| {
         let url = poll.state.address_book.url_of(member);
-        let mut own = poll.own.iter();
-        own.any(|other| Some(&other.url) == url.as_ref() && other.answered())
+        poll.own
+            .iter()
+            .any(|other| Some(&other.url) == url.as_ref() && other.answered())
     };
-    let members = membership.members.iter();
-    let mut missing = members.filter(|member| !is_answering(member));
+    let mut missing = membership
+        .members
+        .iter()
+        .filter(|member| !is_answering(member));
     let only = missing.next().filter(|_| missing.next().is_none())?;
     let servers = node.reported.servers.as_ref();
     let is_listed = servers.is_none_or(|servers| {
-        let mut servers = servers.iter();
-        servers.any(|server| server.node_id == only.id.as_str())
+        servers
+            .iter()
+            .any(|server| server.node_id == only.id.as_str())
     });
     (is_listed && node.answered()).then(|| only.id.clone())
 }

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_driver_api::{Applied, Exchange};
 use quorate_model::MemberId;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -15,12 +16,13 @@ use super::{
     Openbao,
     answers::{Configuration, SealStatus},
     change::{deferred, request_record},
-    probe::{api_url, node_id},
+    probe::node_id,
+    replies::api_url,
 };
 use crate::{
-    Applied, Exchange,
     common::outcome::{accepted, interpret_error, not_sent, refused},
-    http::{self, HttpError, Reply, address_of},
+    http,
+    http::{Reply, RequestError, address_of},
 };
 
 impl Openbao {
@@ -50,7 +52,7 @@ impl Openbao {
         }
         if let Some(id) = id
             .as_ref()
-            .filter(|id| before.iter().any(|it| it.contains(*id)))
+            .filter(|id| before.iter().any(|ids| ids.contains(*id)))
         {
             let text = format!(
                 "The new node has the node_id {id} of a member, and would take its place. Give it another node_id, or remove {id} first."
@@ -94,10 +96,8 @@ impl Openbao {
     /// to join shows whether it has data: then it succeeds, even without a leader's address. A complete
     /// request would compete with the node's own, and leave its role to chance.
     async fn check_joining(&self, node: &Url, id: Option<MemberId>) -> Applied {
-        let (url, body) = (
-            api_url(node, "sys/storage/raft/join"),
-            json!({ "retry": false }),
-        );
+        let url = api_url(node, "sys/storage/raft/join");
+        let body = json!({ "retry": false });
         let sent = request_record(&Method::POST, &url, &body);
         let call = self
             .client
@@ -216,7 +216,7 @@ impl Openbao {
     pub(super) async fn seal_status(
         &self,
         node: &Url,
-    ) -> Result<(Option<MemberId>, SealStatus), HttpError> {
+    ) -> Result<(Option<MemberId>, SealStatus), RequestError> {
         let node = self.node(node, self.cluster.status_timeout);
         let call = node.get_without_token("sys/seal-status");
         let reply = call.send().await?.success()?;
@@ -225,15 +225,15 @@ impl Openbao {
 }
 
 /// Never includes text from the response, which may come from an unrelated service.
-fn unreachable(why: &HttpError) -> (&'static str, String) {
+fn unreachable(why: &RequestError) -> (&'static str, String) {
     let text = match why {
-        HttpError::Denied { .. }
-        | HttpError::Status { .. }
-        | HttpError::NotJson
-        | HttpError::Shape(_)
-        | HttpError::NotHttp
-        | HttpError::TooLarge(_)
-        | HttpError::Redirected(_) => {
+        RequestError::Denied { .. }
+        | RequestError::Status { .. }
+        | RequestError::NotJson
+        | RequestError::Shape(_)
+        | RequestError::NotHttp
+        | RequestError::TooLarge(_)
+        | RequestError::Redirected(_) => {
             "The response from this address is not from OpenBao.".to_owned()
         }
         other => format!("The new node is unreachable: {other}."),

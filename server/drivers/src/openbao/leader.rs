@@ -13,12 +13,12 @@ use super::{
     relayed::shared_addresses,
 };
 use crate::{
-    clock,
     common::{
         backend::State,
         node::{NodeResponse as Response, find_leader},
     },
-    http::{self, HttpError},
+    http,
+    http::RequestError,
 };
 
 /// How long the permissions of the token are cached.
@@ -33,16 +33,16 @@ pub(crate) struct LeaderDetails {
     /// Only in complete polls.
     pub(super) sys_leader: Option<SysLeader>,
     pub(super) autopilot: Option<Autopilot>,
-    pub(super) autopilot_error: Option<HttpError>,
+    pub(super) autopilot_error: Option<RequestError>,
     pub(super) autopilot_read: Instant,
     pub(super) ha_nodes: Vec<HaNode>,
-    pub(super) ha_nodes_error: Option<HttpError>,
+    pub(super) ha_nodes_error: Option<RequestError>,
     pub(super) ha_nodes_read: Instant,
 }
 
 impl LeaderDetails {
     /// Why some of the data could not be read.
-    pub(super) fn errors(&self) -> impl Iterator<Item = &HttpError> {
+    pub(super) fn errors(&self) -> impl Iterator<Item = &RequestError> {
         self.autopilot_error.iter().chain(&self.ha_nodes_error)
     }
 
@@ -115,7 +115,7 @@ impl Openbao {
         let Some((expires, checked)) = expires.zip(state.memory.permissions_at) else {
             return false;
         };
-        let left = Duration::from_millis(expires.since(clock::now()));
+        let left = Duration::from_millis(expires.since(quorate_clock::now()));
         checked.elapsed() > PERMISSIONS_TTL.max(left / 3)
     }
 
@@ -180,7 +180,8 @@ pub(super) fn learn(
 fn learn_api_addresses(state: &mut State<Openbao>, current: Option<&Membership>) {
     let members = current.or(state.membership.as_ref());
     let members = members.map_or(&[][..], |membership| &membership.members);
-    let (address_book, addresses) = (&state.address_book, &state.memory.addresses);
+    let address_book = &state.address_book;
+    let addresses = &state.memory.addresses;
     let reported = members.iter().filter_map(|member| {
         let url = addresses
             .url_of(member)

@@ -4,18 +4,18 @@
 //! of the outage. No request is repeated because of a login, except the reads of a poll.
 
 mod method;
-mod session;
+pub(super) mod session;
 mod state;
 
 use std::{
     mem,
-    sync::Arc,
     time::{Duration, Instant},
 };
 
 pub use method::{TokenLogin, TokenLoginMethod};
 use quorate_domain::text::duration;
-use quorate_model::{Note, Secret};
+use quorate_driver_api::Diagnosis;
+use quorate_model::Note;
 pub(super) use session::Session;
 use session::Target;
 use state::Failure;
@@ -23,60 +23,37 @@ use url::Url;
 
 use super::{
     Openbao,
-    probe::{NodeResponse, ServerStatus, probe_node},
+    probe::{NodeResponse, Responder, ServerStatus, probe_node},
     rejection::rejects_token,
 };
-use crate::{
-    Connection, Diagnosis, clock,
-    common::{
-        backend::State,
-        check::{fine, problem},
-        node::{NodeStatus as _, cluster_id},
-    },
-    http::Client,
+use crate::common::{
+    backend::State,
+    check::{failed, fine},
+    node::{NodeStatus as _, cluster_id},
 };
 
-pub(super) enum TokenSource {
-    File(Option<Secret>),
-    Login(Arc<Session>),
-}
-
-impl TokenSource {
-    pub fn new(connection: &Connection, client: &Client) -> Self {
-        match connection.token_login.clone() {
-            Some(login) => {
-                let session = Session::new(login, connection.name.clone(), client.clone());
-                Self::Login(Arc::new(session))
-            }
-            None => Self::File(connection.token.clone()),
-        }
-    }
-
-    pub fn current(&self) -> Option<Secret> {
-        match self {
-            Self::File(token) => token.clone(),
-            Self::Login(session) => session.state().token(),
-        }
-    }
-
-    pub const fn session(&self) -> Option<&Arc<Session>> {
-        match self {
-            Self::File(_) => None,
-            Self::Login(session) => Some(session),
-        }
-    }
+/// Whether the leader has rejected the present token.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TokenStanding {
+    NotRejected,
+    Rejected,
 }
 
 impl Openbao {
     /// Renews the token or logs in at `leader`, if that is due. Takes at most `wait`.
-    pub(super) async fn maintain_token(&self, leader: &Url, has_rejected: bool, wait: Duration) {
+    pub(super) async fn maintain_token(
+        &self,
+        leader: &Url,
+        standing: TokenStanding,
+        wait: Duration,
+    ) {
         let Some(session) = self.token.session() else {
             return;
         };
         let target = Target {
             url: leader.clone(),
             cluster_id: self.cluster.state().cluster_id.clone(),
-            has_rejected,
+            has_rejected: standing == TokenStanding::Rejected,
         };
         session.maintain(target, wait).await;
     }
@@ -86,9 +63,10 @@ impl Openbao {
         if self.token.session().is_none() {
             return;
         }
-        let node = probe_node(self.node(url, wait), None, true).await;
+        let node = probe_node(self.node(url, wait), None, Responder::OnlyNode).await;
         if node.claims_leadership() && self.awaits_login(&node) {
-            self.maintain_token(url, true, wait / 4).await;
+            self.maintain_token(url, TokenStanding::Rejected, wait / 4)
+                .await;
         }
     }
 
@@ -154,7 +132,8 @@ fn choose_target(responses: &[NodeResponse], state: &State<Openbao>) -> Option<T
         let accepts = !rejects_token(node);
         (node.claims_leadership(), agreeing(node), accepts)
     })?;
-    let (url, has_rejected) = (best.url.clone(), rejects_token(best));
+    let url = best.url.clone();
+    let has_rejected = rejects_token(best);
     Some(Target {
         url,
         cluster_id: cluster_id.clone(),
@@ -165,7 +144,7 @@ fn choose_target(responses: &[NodeResponse], state: &State<Openbao>) -> Option<T
 /// Retired voters and removed members still report the ID of the cluster, and may claim to lead it.
 fn has_left(node: &NodeResponse, state: &State<Openbao>) -> bool {
     let own_address = ServerStatus::names_leader(node).filter(|_| node.claims_leadership());
-    let by_address = own_address.and_then(|it| state.memory.addresses.former(&it));
+    let by_address = own_address.and_then(|address| state.memory.addresses.former(&address));
     let known = node.id().or(by_address).zip(state.membership.as_ref());
     state.retired.contains(&node.url) || known.is_some_and(|(id, all)| all.member(id).is_none())
 }
@@ -185,7 +164,8 @@ impl Session {
         &self,
         mut nodes: impl Iterator<Item = &'a NodeResponse>,
     ) -> Option<Note> {
-        let (state, now) = (self.state(), Instant::now());
+        let state = self.state();
+        let now = Instant::now();
         let failure = state.failure(now)?;
         // Behind a load balancer, the leader itself may never respond.
         let is_led = nodes.any(|node| {
@@ -213,7 +193,7 @@ impl Session {
             mount: mount.clone(),
             why,
             hint,
-            token_expires: expires.map(|at| clock::now().plus_ms(ms_until(at, now))),
+            token_expires: expires.map(|at| quorate_clock::now().plus_ms(ms_until(at, now))),
         })
     }
 
@@ -230,7 +210,9 @@ impl Session {
     /// The line of `quorate check` after a poll. `None` if the login has failed, which is an issue.
     pub(super) async fn diagnose(&self) -> Option<Diagnosis> {
         self.finish().await;
-        let (state, now, mount) = (self.state(), Instant::now(), &self.login.mount);
+        let state = self.state();
+        let now = Instant::now();
+        let mount = &self.login.mount;
         if state.has_valid_token(now) {
             let end = match state.expires() {
                 Some(at) => format!(
@@ -246,7 +228,7 @@ impl Session {
         let hint =
             "Run the check again when the cluster has a leader. If it has one, read its log.";
         let has_issue = state.failure(now).is_some();
-        (!has_issue).then(|| problem("login-untested", text, hint))
+        (!has_issue).then(|| failed("login-untested", text, hint))
     }
 }
 

@@ -1,20 +1,21 @@
 //! The actions that this version of OpenBao or Vault supports, and those that Quorate's token may
 //! perform.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
 
 use quorate_model::{Capability, Kind, Note, Timestamp, Verb};
+use serde::Deserialize;
 use serde_json::json;
 
 use super::{
     answers::{AutopilotSettings, Help, TokenInfo},
-    change::SNAPSHOT,
     probe::NodeClient,
-    replies::{read_data, read_json},
-    token_end::{self, Extension, TokenEnd},
-    unexpected::is_unexpected,
+    replies::{SNAPSHOT, is_unexpected, read_data, read_json},
 };
-use crate::{clock, http::HttpError};
+use crate::http::RequestError;
 
 /// The result of the last check, cached because the token or the program changes rarely.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -89,7 +90,7 @@ pub(super) async fn query_permissions(
     node: NodeClient<'_>,
     known_end: TokenEnd,
     extension: &Extension,
-) -> Result<(Permissions, Option<HttpError>), HttpError> {
+) -> Result<(Permissions, Option<RequestError>), RequestError> {
     let (promote, demote, remove, allowed, autopilot, token_info) = tokio::join!(
         exists(node, "sys/storage/raft/promote"),
         exists(node, "sys/storage/raft/demote"),
@@ -138,12 +139,12 @@ pub(super) async fn query_permissions(
         if node.token.session().is_none() {
             // The next check must come in time for the TTL that is about to be set.
             permissions.expires = match extension.former_ttl(&token_info) {
-                Some(ttl) => Some(clock::now().plus_ms(ttl.saturating_mul(1_000))),
-                None => token_info.expires_at(clock::now()),
+                Some(ttl) => Some(quorate_clock::now().plus_ms(ttl.saturating_mul(1_000))),
+                None => token_info.expires_at(quorate_clock::now()),
             };
             permissions.created = token_info.created_at();
             if token_info.renewable {
-                permissions.end = token_end::read(node, &token_info, known_end, extension).await;
+                permissions.end = read_token_end(node, &token_info, known_end, extension).await;
             }
             permissions.is_renewable = token_info.renewable;
             let note =
@@ -155,7 +156,7 @@ pub(super) async fn query_permissions(
 }
 
 /// Whether the program has `path`, and its name for itself. Works with any valid token.
-async fn exists(node: NodeClient<'_>, path: &str) -> Result<(bool, Option<String>), HttpError> {
+async fn exists(node: NodeClient<'_>, path: &str) -> Result<(bool, Option<String>), RequestError> {
     let reply = node.get(&format!("{path}?help=1")).send().await?;
     if reply.status == 404 {
         return Ok((false, None));
@@ -165,13 +166,13 @@ async fn exists(node: NodeClient<'_>, path: &str) -> Result<(bool, Option<String
 }
 
 /// The token's capabilities for each path.
-async fn allowed(node: NodeClient<'_>) -> Result<BTreeMap<String, Vec<String>>, HttpError> {
+async fn allowed(node: NodeClient<'_>) -> Result<BTreeMap<String, Vec<String>>, RequestError> {
     let paths = REQUIREMENTS.map(|requirement| requirement.path);
     let call = node.read_post("sys/capabilities-self", &json!({ "paths": paths }));
     read_data(&call.send().await?)
 }
 
-async fn token_info(node: NodeClient<'_>) -> Result<TokenInfo, HttpError> {
+async fn token_info(node: NodeClient<'_>) -> Result<TokenInfo, RequestError> {
     let info: TokenInfo = node.get_data("auth/token/lookup-self").await?;
     let has_login = node.token.session().is_some();
     if has_login || !info.renewable || info.ttl.saturating_mul(2) >= info.creation_ttl {
@@ -187,12 +188,12 @@ async fn token_info(node: NodeClient<'_>) -> Result<TokenInfo, HttpError> {
 
 fn end_note(end: TokenEnd) -> Option<Note> {
     let TokenEnd::At(at) = end else { return None };
-    (at.since(clock::now()) < ENDS_SOON_MS).then_some(Note::CredentialExpires { at })
+    (at.since(quorate_clock::now()) < ENDS_SOON_MS).then_some(Note::CredentialExpires { at })
 }
 
 fn expiry_note(token_info: &TokenInfo, expires: Option<Timestamp>) -> Option<Note> {
     let at = expires?;
-    let soon = at.since(clock::now()) < ENDS_SOON_MS;
+    let soon = at.since(quorate_clock::now()) < ENDS_SOON_MS;
     // A renewable token is renewed at half of its lifetime. Less than a quarter left means that
     // renewals have failed for a long time.
     let failing = token_info.ttl.saturating_mul(4) < token_info.creation_ttl;
@@ -260,6 +261,131 @@ fn first_missing(
         .find(|permission| !has.iter().any(|existing| existing == permission))
 }
 
+/// More than any maximum that matters, in seconds.
+const TEN_YEARS: u64 = 10 * 365 * 24 * 3_600;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum TokenEnd {
+    #[default]
+    Unknown,
+    Never,
+    At(Timestamp),
+}
+
+#[derive(Deserialize)]
+struct Renewal {
+    auth: RenewedLease,
+    warnings: Option<Vec<String>>,
+}
+
+#[derive(Deserialize)]
+struct RenewedLease {
+    lease_duration: u64,
+}
+
+/// The renewal for as long as possible, until it is undone. It outlives a poll that is cancelled.
+pub(super) struct Extension {
+    is_allowed: bool,
+    former: Mutex<Option<FormerLifetime>>,
+}
+
+#[derive(Clone, Copy)]
+struct FormerLifetime {
+    /// Identifies the token, whose file may get another one.
+    creation_time: Option<i64>,
+    ttl: u64,
+}
+
+impl Extension {
+    pub(super) fn new(is_allowed: bool) -> Self {
+        Self {
+            is_allowed,
+            former: Mutex::default(),
+        }
+    }
+
+    fn former(&self) -> MutexGuard<'_, Option<FormerLifetime>> {
+        self.former.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The TTL to which `token` must still be set back, in seconds.
+    pub(super) fn former_ttl(&self, token: &TokenInfo) -> Option<u64> {
+        let mut former = self.former();
+        *former =
+            former.filter(|old| old.creation_time == token.creation_time && old.ttl < token.ttl);
+        former.map(|old| old.ttl)
+    }
+
+    async fn undo(&self, node: NodeClient<'_>, ttl: u64) {
+        match renew(node, ttl).await {
+            Ok(_) => *self.former() = None,
+            Err(why) => {
+                tracing::warn!(%why, "cannot set the token's TTL back to {ttl} s; its next check tries again")
+            }
+        }
+    }
+}
+
+/// The end of a renewable token. A lookup does not show the maximum of its role or its auth method. So this
+/// asks once for more time than that, and then sets the former time again.
+pub(super) async fn read_token_end(
+    node: NodeClient<'_>,
+    token: &TokenInfo,
+    known: TokenEnd,
+    extension: &Extension,
+) -> TokenEnd {
+    let node = NodeClient {
+        wait: node.wait / 3,
+        ..node
+    };
+    if let Some(ttl) = extension.former_ttl(token) {
+        extension.undo(node, ttl).await;
+        return known;
+    }
+    let after = |start: Timestamp, seconds: u64| start.plus_ms(seconds.saturating_mul(1_000));
+    if token.period > 0 {
+        let created = token.created_at().filter(|_| token.explicit_max_ttl > 0);
+        return created.map_or(TokenEnd::Never, |at| {
+            TokenEnd::At(after(at, token.explicit_max_ttl))
+        });
+    }
+    let is_known = match known {
+        TokenEnd::Unknown => false,
+        TokenEnd::Never => true,
+        // An administrator may raise the maximum.
+        TokenEnd::At(end) => after(quorate_clock::now(), token.ttl) <= after(end, 60),
+    };
+    if is_known || !extension.is_allowed || token.uses_left().is_some() {
+        return known;
+    }
+    *extension.former() = Some(FormerLifetime {
+        creation_time: token.creation_time,
+        ttl: token.ttl,
+    });
+    let longest = renew(node, TEN_YEARS).await;
+    // A renewal without a response may have been made too.
+    extension.undo(node, token.ttl).await;
+    match longest {
+        Ok(renewal)
+            if renewal
+                .warnings
+                .iter()
+                .flatten()
+                .any(|text| text.contains("max_ttl")) =>
+        {
+            TokenEnd::At(after(quorate_clock::now(), renewal.auth.lease_duration))
+        }
+        Ok(_) => TokenEnd::Never,
+        Err(_) => TokenEnd::Unknown,
+    }
+}
+
+async fn renew(node: NodeClient<'_>, seconds: u64) -> Result<Renewal, RequestError> {
+    node.read_post("auth/token/renew-self", &json!({ "increment": seconds }))
+        .json()
+        .await
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -295,10 +421,15 @@ mod tests {
 
     #[test]
     fn missing_restore_permission_is_no_issue() {
-        let paths = REQUIREMENTS.map(|it| (it.path, it.permissions));
+        let paths = REQUIREMENTS.map(|requirement| (requirement.path, requirement.permissions));
         let permissions = evaluate(&[], Some(&allowed(&paths)));
-        let lacking = permissions.capabilities.iter().filter(|it| !it.supported);
-        let lacking: Vec<_> = lacking.map(|it| (it.action, it.note.as_deref())).collect();
+        let lacking = permissions
+            .capabilities
+            .iter()
+            .filter(|capability| !capability.supported);
+        let lacking: Vec<_> = lacking
+            .map(|capability| (capability.action, capability.note.as_deref()))
+            .collect();
         let note = "Quorate's token lacks `update` on sys/storage/raft/snapshot.";
         assert_eq!(lacking, [(Verb::Recover, Some(note))]);
         assert_eq!(permissions.notes, []);

@@ -13,18 +13,16 @@ use url::Url;
 pub(super) use super::replies::node_id;
 use super::{
     answers::{Health, SealStatus, Server, SysLeader, membership, raft_address},
-    login::TokenSource,
-    relayed::RelayedStatus,
-    replies::{ConfigurationReply, HealthReply, health_of, read_data, read_json},
+    login::session::TokenSource,
+    replies::{ConfigurationReply, HealthReply, TOKEN, api_url, health_of, read_data, read_json},
 };
 use crate::{
-    clock,
-    common::node::{self, NodeStatus, Position},
-    http::{Call, Client, HttpError},
+    common::{
+        node,
+        node::{NodeStatus, Position},
+    },
+    http::{Call, Client, RequestError},
 };
-
-/// The header for the token.
-pub(super) const TOKEN: HeaderName = HeaderName::from_static("x-vault-token");
 
 const HEALTH: &str = "sys/health";
 
@@ -51,7 +49,7 @@ pub(crate) struct ServerStatus {
     /// The API address to which it redirects, if its `sys/leader` hides the leader's addresses.
     pub(super) hidden_leader: Option<String>,
     /// Why it did not report its status.
-    pub(super) error: Option<HttpError>,
+    pub(super) error: Option<RequestError>,
     /// The Raft configuration it returned: its own copy, unless `is_forwarded`.
     pub(super) servers: Option<Vec<Server>>,
     /// The configuration is from an earlier poll.
@@ -59,14 +57,14 @@ pub(crate) struct ServerStatus {
     /// The leader answered in place of this node.
     pub(super) is_forwarded: bool,
     /// Why it did not return the Raft configuration, although it reports its own status.
-    pub(super) rejection: Option<HttpError>,
+    pub(super) rejection: Option<RequestError>,
     /// What the leader reports about this member, if nothing else is known.
     pub(super) relayed: Option<RelayedStatus>,
 }
 
 impl NodeResponse {
     /// Marks its status as unknown.
-    pub(super) fn fail(&mut self, why: HttpError) {
+    pub(super) fn fail(&mut self, why: RequestError) {
         self.answer = why.answer();
         self.response.status = why.response_status();
         self.reported.error = Some(why);
@@ -150,17 +148,6 @@ impl NodeStatus for ServerStatus {
     }
 }
 
-/// `{origin}/v1/{path}`
-pub(super) fn api_url(origin: &Url, path: &str) -> Url {
-    let mut url = origin.clone();
-    let (path, query) = path
-        .split_once('?')
-        .map_or((path, None), |(path, query)| (path, Some(query)));
-    url.set_path(&format!("/v1/{path}"));
-    url.set_query(query);
-    url
-}
-
 /// Reads from the node at `url`, each with the timeout `wait`.
 #[derive(Clone, Copy)]
 pub(super) struct NodeClient<'a> {
@@ -183,13 +170,13 @@ impl NodeClient<'_> {
             .secret_header(TOKEN, self.token.current().as_ref())
     }
 
-    async fn health(&self) -> Result<HealthReply, HttpError> {
+    async fn health(&self) -> Result<HealthReply, RequestError> {
         // A standby responds with 429 too, but with its health as the body.
         let call = self.get_without_token(HEALTH).expecting_429();
         // The other responses must still arrive in time if only this one is late.
         let reply = call.within(self.wait * 9 / 10).send().await?;
         let health = health_of(&reply);
-        if health.as_ref().is_err_and(HttpError::is_rate_limit) {
+        if health.as_ref().is_err_and(RequestError::is_rate_limit) {
             let url = api_url(self.url, HEALTH);
             self.client.connections().pause(&url, &reply.headers);
         }
@@ -200,7 +187,7 @@ impl NodeClient<'_> {
         })
     }
 
-    pub async fn sys_leader(&self) -> Result<SysLeader, HttpError> {
+    pub async fn sys_leader(&self) -> Result<SysLeader, RequestError> {
         read_json(&self.get_without_token("sys/leader").send().await?)
     }
 
@@ -223,7 +210,7 @@ impl NodeClient<'_> {
                 response.response.sealed_version = status.version;
             }
             (
-                Err(HttpError::Status {
+                Err(RequestError::Status {
                     status: 500..,
                     text,
                 }),
@@ -241,23 +228,30 @@ impl NodeClient<'_> {
     }
 
     /// The `data` of a response from a logical endpoint.
-    pub async fn get_data<T: DeserializeOwned>(&self, path: &str) -> Result<T, HttpError> {
+    pub async fn get_data<T: DeserializeOwned>(&self, path: &str) -> Result<T, RequestError> {
         read_data(&self.get(path).send().await?)
     }
 }
 
-/// Polls one node. `only_itself`: do not let it forward requests to the leader.
+/// Whether a node may forward a request to the leader.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Responder {
+    OnlyNode,
+    NodeOrLeader,
+}
+
+/// Polls one node.
 pub(super) async fn probe_node(
     node: NodeClient<'_>,
     expected: Option<MemberId>,
-    only_itself: bool,
+    responder: Responder,
 ) -> NodeResponse {
     let began = Instant::now();
     // A standby may forward this request to a leader that does not answer. Its own status must still
     // arrive in time.
     let configuration = node.get("sys/storage/raft/configuration");
     let configuration = configuration.within(node.wait * 3 / 4);
-    let configuration = if only_itself {
+    let configuration = if responder == Responder::OnlyNode {
         without_forwarding(configuration)
     } else {
         configuration
@@ -271,10 +265,10 @@ pub(super) async fn probe_node(
         Err(why) if sys_leader.is_ok() => HealthReply::missing(why),
         Err(why) => return NodeResponse::no_answer(node.url.clone(), expected, &why),
     };
-    let silent = HttpError::Broken.answer();
+    let silent = RequestError::Broken.answer();
     let mut response = NodeResponse::new(node.url.clone(), expected, silent);
     response.confirmed_id.clone_from(&health.id);
-    response.at = clock::now();
+    response.at = quorate_clock::now();
     match combine(&mut response, health, sys_leader, configuration) {
         Ok(answer) => response.answer = answer,
         Err(why) => response.fail(why),
@@ -298,7 +292,7 @@ pub(super) async fn pulse_node(node: NodeClient<'_>, last: &NodeResponse) -> Nod
         }
     };
     let mut response = last.clone();
-    response.at = clock::now();
+    response.at = quorate_clock::now();
     response.confirmed_id = health.id.clone().or(response.confirmed_id);
     response.reported.is_configuration_old = true;
     let had_status = last.reported.sys_leader.is_some();
@@ -320,16 +314,16 @@ pub(super) async fn pulse_node(node: NodeClient<'_>, last: &NodeResponse) -> Nod
 fn read_own_status(
     response: &mut NodeResponse,
     reply: HealthReply,
-    sys_leader: Result<SysLeader, HttpError>,
+    sys_leader: Result<SysLeader, RequestError>,
     is_known: bool,
-) -> Result<Option<Answer>, HttpError> {
+) -> Result<Option<Answer>, RequestError> {
     let can_go_on = is_known && sys_leader.is_ok();
     let (health, error) = match reply.health {
         Ok(health) => (Some(health), None),
-        Err(why @ HttpError::Status { status: 500.., .. }) if can_go_on => {
+        Err(why @ RequestError::Status { status: 500.., .. }) if can_go_on => {
             (None, Some(format!("sys/health: {why}")))
         }
-        Err(HttpError::TimedOut(_)) if can_go_on => (None, None),
+        Err(RequestError::TimedOut(_)) if can_go_on => (None, None),
         Err(why) => return Err(why),
     };
     response.reported.health.clone_from(&health);
@@ -342,7 +336,7 @@ fn read_own_status(
         }
     }
     // It may be sealed or unsealed between the two responses.
-    let is_sealed = matches!(&sys_leader, Err(HttpError::Status { status: 503, text }) if text.contains("is sealed"));
+    let is_sealed = matches!(&sys_leader, Err(RequestError::Status { status: 503, text }) if text.contains("is sealed"));
     if health.is_some_and(|health| health.sealed) || is_sealed {
         response.reported.sys_leader = None;
         return Ok(Some(Answer::Sealed));
@@ -358,9 +352,9 @@ fn read_own_status(
 fn combine(
     response: &mut NodeResponse,
     health: HealthReply,
-    sys_leader: Result<SysLeader, HttpError>,
-    configuration: Result<ConfigurationReply, HttpError>,
-) -> Result<Answer, HttpError> {
+    sys_leader: Result<SysLeader, RequestError>,
+    configuration: Result<ConfigurationReply, RequestError>,
+) -> Result<Answer, RequestError> {
     if let Some(answer) = read_own_status(response, health, sys_leader, configuration.is_ok())? {
         return Ok(answer);
     }
@@ -372,12 +366,12 @@ fn combine(
         }
         Ok(ConfigurationReply::LeaderOnly { at }) => {
             let sys_leader = response.reported.sys_leader.as_ref();
-            let is_hidden = sys_leader.is_some_and(|it| it.leader_address.is_empty());
+            let is_hidden = sys_leader.is_some_and(|status| status.leader_address.is_empty());
             response.reported.hidden_leader = at.filter(|_| is_hidden);
             response.response.status = Some(ResponseStatus::Forwards);
         }
         Err(why) if is_rejection(&why) => {
-            let denied = matches!(why, HttpError::Denied { .. });
+            let denied = matches!(why, RequestError::Denied { .. });
             let answer = denied.then(|| why.answer());
             response.reported.rejection = Some(why);
             return Ok(answer.unwrap_or(Answer::Answered));
@@ -389,10 +383,21 @@ fn combine(
 
 /// Whether the error leaves the node's own status valid. Otherwise something else than OpenBao
 /// answers.
-fn is_rejection(why: &HttpError) -> bool {
+fn is_rejection(why: &RequestError) -> bool {
     match why {
-        HttpError::Status { status, .. } => *status >= 500,
-        HttpError::Denied { .. } => true,
+        RequestError::Status { status, .. } => *status >= 500,
+        RequestError::Denied { .. } => true,
         _ => matches!(why.answer(), Answer::Silent(_)),
     }
+}
+
+/// What the leader reports about a member, in place of the member's own status.
+#[derive(Clone, Debug)]
+pub(super) struct RelayedStatus {
+    pub leader: Option<MemberId>,
+    /// The Raft address of the leader.
+    pub leader_address: Option<String>,
+    pub leads: bool,
+    /// It has the entries that the leader had some seconds ago.
+    pub follows: bool,
 }

@@ -27,7 +27,7 @@ pub(crate) async fn recognize(client: &Client, url: &Url) -> Result<RecognizedBa
     let health: Health = reply.json().map_err(|_| Miss::of_reply(&reply))?;
     let seal: Option<SealStatus> = get("/v1/sys/seal-status").json().await.ok();
     let named = reply.json::<ClusterName>().ok();
-    let name = named.and_then(|it| it.cluster_name);
+    let name = named.and_then(|status| status.cluster_name);
     Ok(RecognizedBackend {
         cluster_name: name.filter(|name| !name.starts_with(GENERATED_NAME)),
         obstacle: obstacle(&health, seal.as_ref()),
@@ -46,14 +46,14 @@ fn kind(health: &Health) -> Kind {
 }
 
 fn obstacle(health: &Health, seal: Option<&SealStatus>) -> Option<NodeObstacle> {
-    let storage = seal.and_then(|it| it.storage_type.as_deref());
-    if let Some(storage) = storage.filter(|it| !["raft", ""].contains(it)) {
+    let storage = seal.and_then(|seal| seal.storage_type.as_deref());
+    if let Some(storage) = storage.filter(|storage| !["raft", ""].contains(storage)) {
         return Some(NodeObstacle::OtherStorage(one_line(storage, SENTENCE)));
     }
     if !health.initialized {
         return Some(NodeObstacle::NotInitialized);
     }
-    let migrates = seal.is_some_and(|it| it.migration);
+    let migrates = seal.is_some_and(|seal| seal.migration);
     health.sealed.then_some(NodeObstacle::Sealed {
         has_keys: migrates || !seal.is_some_and(SealStatus::is_automatic),
         migrates,

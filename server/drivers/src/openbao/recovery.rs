@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotTarget};
 use quorate_model::{MemberId, NodeProbe, NodeState, RecoveryOperation, Secret, Step};
 use reqwest::Method;
 use serde_json::json;
@@ -11,12 +12,12 @@ use url::Url;
 use super::{
     Openbao,
     answers::{membership, raft_address},
-    probe::{NodeResponse, TOKEN, api_url, probe_node, without_forwarding},
+    probe::{NodeResponse, Responder, probe_node, without_forwarding},
+    replies::{TOKEN, api_url},
 };
 use crate::{
-    Applied, Exchange, Receipt, SnapshotTarget,
     common::{outcome::not_sent, polling, recovery, recovery::SAVE_BEGINS_WITHIN},
-    http::{HttpError, origin},
+    http::{RequestError, origin},
 };
 
 /// An entry that exists only for a moment, to prove a write or a restore.
@@ -52,18 +53,21 @@ impl Openbao {
     }
 
     pub(super) async fn inspect_node(&self, url: &Url, wait: Duration) -> Option<NodeProbe> {
-        let response = probe_node(self.node(url, wait), None, true).await;
+        let response = probe_node(self.node(url, wait), None, Responder::OnlyNode).await;
         // A recovery must know the cluster of a node, and only its health names that.
         if response.answered() && response.reported.health.is_none() {
             return None;
         }
         let mut probe = recovery::node_probe(&response)?;
-        let has_failed = self.token.session().is_some_and(|it| it.has_failed());
+        let has_failed = self
+            .token
+            .session()
+            .is_some_and(|session| session.has_failed());
         if self.awaits_login(&response) && !has_failed {
             probe.state = NodeState::Running;
         }
         let sys_leader = response.reported.sys_leader.as_ref();
-        probe.index = sys_leader.and_then(|it| it.raft_committed_index);
+        probe.index = sys_leader.and_then(|status| status.raft_committed_index);
         probe.unseal = response.response.unseal;
         probe.leader = self.named_leader(&response);
         if response.claims_leadership() {
@@ -83,9 +87,12 @@ impl Openbao {
         }
         let address = raft_address(&node.reported.sys_leader.as_ref()?.leader_cluster_address);
         let state = self.cluster.state();
-        let mut members = state.membership.iter().flat_map(|it| &it.members);
-        let known = members.find(|it| it.address == address);
-        let known = known.map(|it| it.id.clone());
+        let mut members = state
+            .membership
+            .iter()
+            .flat_map(|membership| &membership.members);
+        let known = members.find(|member| member.address == address);
+        let known = known.map(|member| member.id.clone());
         if node.claims_leadership() {
             (node.confirmed_id.clone().or(known)).or_else(|| Some(MemberId::from(address)))
         } else {
@@ -129,7 +136,7 @@ impl Openbao {
         match reply.and_then(|reply| reply.success()) {
             Ok(_) => Ok(()),
             // Batch tokens get the status 400.
-            Err(why @ (HttpError::Denied { .. } | HttpError::Status { status: 400, .. })) => {
+            Err(why @ (RequestError::Denied { .. } | RequestError::Status { status: 400, .. })) => {
                 Err(format!(
                     "Quorate's token cannot write to its cubbyhole: {why}. It must be a valid service token with the policy `default`."
                 ))
@@ -142,7 +149,7 @@ impl Openbao {
         &self,
         entry: &Url,
         token: Option<&Secret>,
-    ) -> Result<(), HttpError> {
+    ) -> Result<(), RequestError> {
         let call = self.client.change(Method::DELETE, entry);
         let call = call.secret_header(TOKEN, token);
         call.within(WRITE_TIMEOUT).send().await?.success()?;

@@ -7,21 +7,24 @@ use quorate_model::{Answer, Note, ResponseStatus, Timestamp};
 use url::Url;
 
 use super::{
-    Openbao, login::TokenSource, permissions::Permissions, probe::NodeResponse,
-    unexpected::is_unexpected,
+    Openbao,
+    login::session::TokenSource,
+    permissions::Permissions,
+    probe::NodeResponse,
+    replies::{is_invalid_token, is_unexpected},
 };
 use crate::{
-    common::{backend::State, observation::Poll, recent::Recent},
-    http::HttpError,
+    common::{
+        backend::{Poll, State},
+        recent::Recent,
+    },
+    http::RequestError,
 };
 
 /// During an election nodes reject requests for a moment. Only after this time is it a fault.
 const MOMENT: Duration = Duration::from_secs(2);
 /// Under load, a leader answers late. Only after this time is it a fault.
 const DELAY: Duration = Duration::from_secs(10);
-
-/// The start of the message for a valid token without permission. All others concern the token.
-const POLICY_DENIES: &str = "1 error occurred:";
 
 /// What earlier polls showed.
 #[derive(Debug, Default)]
@@ -30,11 +33,6 @@ pub(super) struct Rejections {
     accepted: Recent<Url, ()>,
     /// Since when nodes reject all requests.
     since: Recent<Url, Instant>,
-}
-
-/// Whether the server does not know the token, as opposed to a missing permission.
-pub(super) fn is_invalid_token(why: &HttpError) -> bool {
-    matches!(why, HttpError::Denied { text, .. } if !text.starts_with(POLICY_DENIES))
 }
 
 pub(super) fn rejects_token(node: &NodeResponse) -> bool {
@@ -51,7 +49,8 @@ pub(super) fn classify(
     token: &TokenSource,
 ) {
     let session = token.session();
-    let has_login_failed = session.is_some_and(|it| it.failure_note(responses.iter()).is_some());
+    let has_login_failed =
+        session.is_some_and(|session| session.failure_note(responses.iter()).is_some());
     let rejections = &mut state.memory.rejections;
     let forwarding = &mut state.memory.forwarding;
     let accepting = responses
@@ -64,8 +63,9 @@ pub(super) fn classify(
     let has_worked = rejections.accepted.iter().next().is_some();
     // A slow node is missing in the first responses of a poll.
     let has_recovered = |url: &Url| {
-        let mut nodes = responses.iter();
-        nodes.any(|node| node.url == *url && !is_failing(node))
+        responses
+            .iter()
+            .any(|node| node.url == *url && !is_failing(node))
     };
     rejections.since.retain(|url, _| !has_recovered(url));
     let mut leaders = responses.iter().filter(|node| node.claims_leadership());
@@ -90,7 +90,7 @@ pub(super) fn classify(
                 };
                 ResponseStatus::Unauthorized
             }
-            HttpError::Denied { .. } => {
+            RequestError::Denied { .. } => {
                 let is_invalid = is_invalid_token(&why);
                 let accepted_before = rejections.accepted.get(&node.url).is_some();
                 // A node that alone rejects the token may hold old data. It proves nothing then.
@@ -129,21 +129,21 @@ pub(super) fn classify(
 /// It rejects requests for another reason than the token.
 fn is_failing(node: &NodeResponse) -> bool {
     let why = node.reported.rejection.as_ref();
-    why.is_some_and(|why| !matches!(why, HttpError::Denied { .. }))
+    why.is_some_and(|why| !matches!(why, RequestError::Denied { .. }))
 }
 
-const fn is_status(why: &HttpError) -> bool {
-    matches!(why, HttpError::Status { .. })
+const fn is_status(why: &RequestError) -> bool {
+    matches!(why, RequestError::Status { .. })
 }
 
 /// OpenBao executes no request that it cannot write to an audit device, and reports only an internal
 /// error. If the device blocks, the request does.
-fn restriction(why: &HttpError) -> String {
+fn restriction(why: &RequestError) -> String {
     match why {
-        HttpError::Status { text, .. } if text.contains("internal error") => {
+        RequestError::Status { text, .. } if text.contains("internal error") => {
             "it cannot write to its audit device, usually because the disk is full".to_owned()
         }
-        HttpError::TimedOut(_) => {
+        RequestError::TimedOut(_) => {
             "requests with a token get no response, usually because its audit device blocks"
                 .to_owned()
         }
@@ -169,8 +169,10 @@ pub(super) fn note(
         return Some(Note::CredentialEnded { why });
     }
     let is_known = |permissions: &Permissions| {
-        let mut notes = permissions.notes.iter();
-        notes.any(|note| matches!(note, Note::MissingPermission { .. }))
+        permissions
+            .notes
+            .iter()
+            .any(|note| matches!(note, Note::MissingPermission { .. }))
     };
     let is_new = has(ResponseStatus::Unauthorized) && !permissions.is_some_and(is_known);
     is_new.then(|| Note::MissingPermission {

@@ -20,14 +20,11 @@ use url::Url;
 use super::{
     Openbao,
     answers::{Autopilot, AutopilotServer, HaNode, HaStatus, go_duration_ms, raft_address},
-    probe::{NodeResponse, ServerStatus},
+    probe::{NodeResponse, RelayedStatus, ServerStatus},
     replication::WriteResult,
-    unexpected::is_unexpected,
+    replies::is_unexpected,
 };
-use crate::{
-    common::observation::Poll,
-    http::{self, HttpError},
-};
+use crate::{common::backend::Poll, http, http::RequestError};
 
 /// The longest time until an applied entry shows in autopilot's state.
 const REPORTED_AFTER: Duration = Duration::from_secs(10);
@@ -39,17 +36,6 @@ const DENIED_HEARTBEAT_EVERY: Duration = Duration::from_secs(60);
 const HEARTBEAT_FAILS_AFTER: Duration = Duration::from_secs(20);
 /// A load balancer may lead to a member that does not answer. The next call leads to another one.
 pub(super) const ATTEMPTS: usize = 3;
-
-/// What the leader reports about a member, in place of the member's own status.
-#[derive(Clone, Debug)]
-pub(super) struct RelayedStatus {
-    leader: Option<MemberId>,
-    /// The Raft address of the leader.
-    leader_address: Option<String>,
-    leads: bool,
-    /// It has the entries that the leader had some seconds ago.
-    follows: bool,
-}
 
 impl RelayedStatus {
     pub(super) fn leads_as(&self) -> Option<String> {
@@ -141,8 +127,9 @@ pub(super) fn shared_addresses(
     before: &BTreeSet<Url>,
 ) -> BTreeSet<Url> {
     let is_listed = |member: &Member| {
-        let mut rows = ha_nodes.iter();
-        rows.any(|row| raft_address(&row.cluster_address) == member.address)
+        ha_nodes
+            .iter()
+            .any(|row| raft_address(&row.cluster_address) == member.address)
     };
     let is_complete = members.iter().all(is_listed);
     let is_member = |row: &&HaNode| {
@@ -166,7 +153,10 @@ impl Openbao {
             let mut state = self.cluster.state();
             // The only source of the leader's address if a standby's listener hides it.
             state.memory.addresses.learn_ha_status(&rows, url);
-            let members = state.membership.as_ref().map(|it| it.members.clone());
+            let members = state
+                .membership
+                .as_ref()
+                .map(|membership| membership.members.clone());
             let shared = shared_addresses(&rows, &members.unwrap_or_default(), &BTreeSet::new());
             state.address_book.set_shared(shared);
         }
@@ -233,7 +223,7 @@ impl Openbao {
         url: &Url,
         path: &str,
         wait: Duration,
-    ) -> Result<T, HttpError> {
+    ) -> Result<T, RequestError> {
         let node = self.node(url, wait);
         for _ in 1..ATTEMPTS {
             if let Ok(found) = node.get_data(path).await {
@@ -335,12 +325,13 @@ pub(super) fn self_report(
 ) -> SelfReport {
     let ha_nodes = poll.details.map_or(&[][..], |details| &details.ha_nodes);
     let listed = |address: &str| {
-        let mut rows = ha_nodes.iter();
-        rows.any(|row| raft_address(&row.cluster_address) == address)
+        ha_nodes
+            .iter()
+            .any(|row| raft_address(&row.cluster_address) == address)
     };
     let member = poll.members().iter().find(|member| member.id == *id);
     // The leader lists the addresses at which members run.
-    let has_moved = !ha_nodes.is_empty() && member.is_some_and(|it| !listed(&it.address));
+    let has_moved = !ha_nodes.is_empty() && member.is_some_and(|member| !listed(&member.address));
     let follows = status.leads || (status.follows && !has_moved);
     SelfReport {
         claims_leadership: status.leads,
@@ -355,7 +346,8 @@ mod tests {
 
     #[test]
     fn members_need_the_index_of_ten_seconds_ago() {
-        let (mut indexes, start) = (LeaderIndexes::default(), Instant::now());
+        let mut indexes = LeaderIndexes::default();
+        let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         for (seconds, index, expected) in [
             (0, 100, 0),
@@ -372,7 +364,8 @@ mod tests {
 
     #[test]
     fn member_that_was_silent_or_behind_needs_a_new_entry() {
-        let (mut report, start) = (LastReport::default(), Instant::now());
+        let mut report = LastReport::default();
+        let start = Instant::now();
         let server = |last_index, last_contact: &str| AutopilotServer {
             last_index,
             last_contact: last_contact.to_owned(),
@@ -411,7 +404,8 @@ mod tests {
     #[test]
     fn only_lasting_failure_of_heartbeats_is_an_obstacle() {
         use WriteResult::{Denied, Failed, Written};
-        let (mut heartbeat, start) = (Heartbeat::default(), Instant::now());
+        let mut heartbeat = Heartbeat::default();
+        let start = Instant::now();
         for (seconds, result, has_obstacle, is_due) in [
             (0, Failed, false, true),
             (19, Written, false, false),

@@ -10,6 +10,7 @@ use std::{
 };
 
 use futures::future::join_all;
+use quorate_driver_api::following;
 use quorate_model::MemberId;
 use serde_json::json;
 use url::Url;
@@ -17,14 +18,11 @@ use url::Url;
 use super::{
     Openbao,
     answers::SysLeader,
-    probe::{TOKEN, api_url},
+    replies::{TOKEN, api_url},
 };
 use crate::{
-    common::{
-        polling,
-        replication::{applied_after, following},
-    },
-    http::{Call, HttpError},
+    common::{polling, replication::applied_after},
+    http::{Call, RequestError},
 };
 
 /// The result of a write to the cubbyhole.
@@ -40,7 +38,9 @@ impl WriteResult {
         match write.send().await.and_then(|reply| reply.success()) {
             Ok(_) => Self::Written,
             // Batch tokens get the status 400.
-            Err(HttpError::Denied { .. } | HttpError::Status { status: 400, .. }) => Self::Denied,
+            Err(RequestError::Denied { .. } | RequestError::Status { status: 400, .. }) => {
+                Self::Denied
+            }
             Err(_) => Self::Failed,
         }
     }

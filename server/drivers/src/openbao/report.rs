@@ -2,23 +2,28 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_model::{Kind, Member, MemberId, Note, Observation, Progress, SelfReport, Term};
+use quorate_domain::text::listed;
+use quorate_model::{
+    Answer, Kind, Member, MemberId, Note, Observation, Progress, SelfReport, Term,
+};
 use url::Url;
 
 use super::{
     Openbao,
     answers::{
-        Autopilot, AutopilotServer, HaNode, Server, go_duration_ms, membership, raft_address,
+        Autopilot, AutopilotServer, AutopilotSettings, HaNode, Server, go_duration_ms, membership,
+        raft_address,
     },
     evidence,
+    evidence::contact_ms,
+    identity::identity,
     leader::LeaderDetails,
-    login::{Session, TokenSource},
-    missing_evidence,
+    login::{Session, session::TokenSource},
     probe::NodeResponse,
-    rejection, relayed, removals,
-    unexpected::{self, STANDBY_WITHOUT_LEADER},
+    rejection, relayed,
+    replies::is_unexpected,
 };
-use crate::{common::observation::Poll, http};
+use crate::{common::backend::Poll, http, http::RequestError};
 
 /// After an election, autopilot considers followers unhealthy for up to this long, until they have
 /// answered the new leader.
@@ -111,9 +116,9 @@ pub(super) fn self_report(
 
 /// The present Raft address of the node at `url`, as the leader lists it.
 fn running_address<'a>(poll: &'a Poll<'_, Openbao>, url: &Url) -> Option<&'a str> {
-    let is_it = |row: &&HaNode| http::origin(&row.api_address).is_ok_and(|api| api == *url);
+    let has_url = |row: &&HaNode| http::origin(&row.api_address).is_ok_and(|api| api == *url);
     let ha_nodes = poll.details.map_or(&[][..], |details| &details.ha_nodes);
-    let listed = ha_nodes.iter().find(is_it);
+    let listed = ha_nodes.iter().find(has_url);
     let listed = listed.map(|row| raft_address(&row.cluster_address));
     let listed = listed.filter(|address| !address.is_empty());
     listed.or_else(|| poll.state.memory.addresses.raft_address_of(url))
@@ -167,12 +172,10 @@ pub(super) fn complete(
         let leader = poll.leader_id().and_then(|id| server_of(poll, id));
         observation.version = leader.and_then(|server| server.version.clone());
     }
-    let missing = missing_evidence::notes(poll, observation);
+    let missing = missing_evidence_notes(poll, observation);
     observation.notes.extend(missing);
-    observation
-        .notes
-        .extend(missing_evidence::of_heartbeat(poll));
-    observation.notes.extend(unexpected::notes(poll));
+    observation.notes.extend(missing_heartbeat_note(poll));
+    observation.notes.extend(unexpected_notes(poll));
     observation.notes.extend(unhealthy(poll));
     let rejected = rejection::note(poll, permissions, token);
     let has_ended = matches!(rejected, Some(Note::CredentialEnded { .. }));
@@ -184,9 +187,7 @@ pub(super) fn complete(
     }
     if let Some(permissions) = permissions {
         if let Some(settings) = &permissions.autopilot {
-            observation
-                .notes
-                .extend(removals::scheduled(poll, settings));
+            observation.notes.extend(scheduled_removals(poll, settings));
         }
         let notes = permissions.notes.iter().filter(|_| !has_ended);
         observation.notes.extend(notes.cloned());
@@ -209,8 +210,9 @@ fn progress(poll: &Poll<'_, Openbao>) -> BTreeMap<MemberId, Progress> {
     let is_settled = is_leader_settled(poll);
     let age = poll.details.map_or(Duration::ZERO, LeaderDetails::age);
     let of = |server| member_progress(server, age, is_settled);
-    let servers = state.servers.iter();
-    servers
+    state
+        .servers
+        .iter()
         .map(|(id, server)| (MemberId::from(id.as_str()), of(server)))
         .collect()
 }
@@ -225,7 +227,7 @@ fn member_progress(server: &AutopilotServer, age: Duration, is_settled: bool) ->
         last_index: (server.last_index > 0).then_some(server.last_index),
         last_contact_ms,
         healthy: Some(server.healthy),
-        is_lost: last_contact_ms.is_some_and(|it| it > evidence::CONTACT_HOLDS_MS),
+        is_lost: last_contact_ms.is_some_and(|ms| ms > evidence::CONTACT_HOLDS_MS),
     }
 }
 
@@ -234,15 +236,17 @@ fn member_progress(server: &AutopilotServer, age: Duration, is_settled: bool) ->
 fn unhealthy(poll: &Poll<'_, Openbao>) -> Option<Note> {
     let state = poll.details?.autopilot.as_ref()?;
     let is_answering = |member: &Member| {
-        let mut own = poll.own.iter();
-        own.any(|node| node.id() == Some(&member.id) && node.answered())
+        poll.own
+            .iter()
+            .any(|node| node.id() == Some(&member.id) && node.answered())
     };
     let all_answer = poll.membership?.members.iter().all(is_answering);
     let is_explained = has_new_member(state) || !is_leader_settled(poll) || !all_answer;
     if state.healthy || is_explained || poll.leader.is_none() {
         return None;
     }
-    let (mut members, mut trailing) = (Vec::new(), Vec::new());
+    let mut members = Vec::new();
+    let mut trailing = Vec::new();
     for (id, server) in state.servers.iter().filter(|(_, server)| !server.healthy) {
         members.push(MemberId::from(id.as_str()));
         if is_only_trailing(state, server) {
@@ -261,7 +265,7 @@ fn unhealthy(poll: &Poll<'_, Openbao>) -> Option<Note> {
 /// Autopilot judges the last contact, the term and the index, and does not report which one failed.
 fn is_only_trailing(state: &Autopilot, server: &AutopilotServer) -> bool {
     let contact_ms = go_duration_ms(&server.last_contact);
-    contact_ms.is_some_and(|it| it <= evidence::CONTACT_HOLDS_MS)
+    contact_ms.is_some_and(|ms| ms <= evidence::CONTACT_HOLDS_MS)
         && state.servers.get(&state.leader).is_some_and(|leader| {
             server.last_term == leader.last_term && server.last_index < leader.last_index
         })
@@ -269,13 +273,257 @@ fn is_only_trailing(state: &Autopilot, server: &AutopilotServer) -> bool {
 
 /// A new member is unhealthy until it has reported its index to the leader for the first time.
 fn has_new_member(state: &Autopilot) -> bool {
-    let mut servers = state.servers.values();
-    servers.any(|server| !server.healthy && server.last_index == 0)
+    state
+        .servers
+        .values()
+        .any(|server| !server.healthy && server.last_index == 0)
+}
+
+/// A voter that reports its own status.
+type Voter<'a> = (&'a MemberId, &'a NodeResponse);
+
+pub(super) fn missing_evidence_notes(
+    poll: &Poll<'_, Openbao>,
+    observation: &Observation,
+) -> Vec<Note> {
+    // A leader that is missing or rejects requests has its own issue. A new one needs some seconds.
+    let leader = poll
+        .leader
+        .filter(|leader| leader.reported.rejection.is_none());
+    let is_new = poll.state.memory.has_seen_election && !is_leader_settled(poll);
+    let Some(details) = poll.details.filter(|_| leader.is_some() && !is_new) else {
+        return Vec::new();
+    };
+    if details
+        .sys_leader
+        .as_ref()
+        .is_some_and(|status| !status.is_self)
+    {
+        // It stepped down during this poll.
+        return Vec::new();
+    }
+    let voters = poll.members().iter().filter(|member| member.role.votes());
+    let voters = voters.filter_map(|member| {
+        let mut nodes = poll.own.iter().copied();
+        let node = nodes.find(|node| node.id() == Some(&member.id) && node.answered())?;
+        node.reported
+            .relayed
+            .is_none()
+            .then_some((&member.id, node))
+    });
+    let voters: Vec<Voter<'_>> = voters.collect();
+    let has_no_index = |id: &MemberId, node: &NodeResponse| {
+        let own = node.reported.sys_leader.as_ref();
+        let progress = observation.progress.get(id);
+        own.and_then(|status| status.raft_committed_index).is_none()
+            && progress.and_then(|progress| progress.last_index).is_none()
+    };
+    let unreported = |what: &str, names: Option<String>| {
+        names.map(|names| Note::EvidenceMissing {
+            what: format!("{what} of {names}"),
+            why: "no response contains it".to_owned(),
+        })
+    };
+    let addresses = details.ha_nodes_error.as_ref();
+    let addresses = addresses.filter(|why| !is_reported_otherwise(poll, why, "sys/ha-status"));
+    let notes = [
+        contact(poll, details, &voters),
+        unreported("the log index", names(&voters, has_no_index)),
+        unreported(
+            "the cluster ID",
+            names(&voters, |_, node| node.cluster_id.is_none()),
+        ),
+        addresses.map(|why| Note::EvidenceMissing {
+            what: "the addresses at which the members run".to_owned(),
+            why: format!("sys/ha-status: {why}"),
+        }),
+    ];
+    notes.into_iter().flatten().collect()
+}
+
+/// Members behind a load balancer show that they replicate only while somebody writes.
+pub(super) fn missing_heartbeat_note(poll: &Poll<'_, Openbao>) -> Option<Note> {
+    let is_needed = !poll.state.address_book.shared().is_empty();
+    let obstacle = poll.state.memory.heartbeat.obstacle?;
+    is_needed.then(|| Note::EvidenceMissing {
+        what: "whether the members replicate while no client writes".to_owned(),
+        why: format!("they share one address, and {obstacle}"),
+    })
+}
+
+/// Voters for which autopilot reports no contact with the leader. A voter's own Raft configuration shows
+/// whether it follows. A standby that forwards requests names the last leader even after it was cut off,
+/// so without autopilot nothing proves that it takes part.
+fn contact(
+    poll: &Poll<'_, Openbao>,
+    details: &LeaderDetails,
+    voters: &[Voter<'_>],
+) -> Option<Note> {
+    const PATH: &str = "sys/storage/raft/autopilot/state";
+    let leader = poll.leader_id()?;
+    let autopilot = details.autopilot.as_ref();
+    let autopilot = autopilot.filter(|state| state.leader == leader.as_str());
+    let is_unknown = |id: &MemberId| {
+        let server = autopilot.and_then(|state| state.servers.get(id.as_str()));
+        id != leader && server.is_none_or(|server| go_duration_ms(&server.last_contact).is_none())
+    };
+    let unknown = names(voters, |id, _| is_unknown(id))?;
+    let error = details.autopilot_error.as_ref();
+    let why = match error {
+        Some(why) if is_unexpected(why) => return None,
+        Some(why) => format!("{PATH}: {why}"),
+        None => format!("{PATH} does not contain the last contact"),
+    };
+    let is_unproven =
+        |id: &MemberId, node: &NodeResponse| is_unknown(id) && node.own_servers().is_none();
+    if let Some(unproven) = names(voters, is_unproven) {
+        let text = format!("nothing proves that the leader reaches {unproven}; {why}");
+        return Some(Note::BackendError { member: None, text });
+    }
+    let is_reported = error.is_some_and(|why| is_reported_otherwise(poll, why, PATH));
+    (!is_reported).then(|| Note::EvidenceMissing {
+        what: format!("when the leader last had contact with {unknown}"),
+        why,
+    })
+}
+
+/// Whether the error has its own issue, or is a late response that the next poll repeats.
+fn is_reported_otherwise(poll: &Poll<'_, Openbao>, why: &RequestError, path: &str) -> bool {
+    let permissions = poll.state.memory.permissions.iter();
+    let mut missing = permissions.flat_map(|permissions| &permissions.missing);
+    match why.answer() {
+        Answer::Silent(_) => true,
+        Answer::Denied(_) => missing.any(|lacking| *lacking == path),
+        _ => is_unexpected(why),
+    }
+}
+
+/// The voters that lack a fact, as part of a sentence.
+fn names(voters: &[Voter<'_>], lacks: impl Fn(&MemberId, &NodeResponse) -> bool) -> Option<String> {
+    let lacking = voters.iter().filter(|(id, node)| lacks(id, node));
+    let ids: Vec<&str> = lacking.map(|(id, _)| id.as_str()).collect();
+    (!ids.is_empty()).then(|| listed(&ids))
+}
+
+/// Vault's status for a standby that has no connection to the leader.
+pub(super) const STANDBY_WITHOUT_LEADER: u16 = 474;
+
+/// The statuses of `sys/health` at an unsealed node: the leader, and the kinds of standbys.
+const UNSEALED_STATUSES: [u16; 5] = [200, 429, 472, 473, STANDBY_WITHOUT_LEADER];
+
+/// The states of a server in autopilot.
+const SERVER_STATUSES: [&str; 6] = ["leader", "voter", "non-voter", "staging", "none", ""];
+
+pub(super) fn unexpected_notes(poll: &Poll<'_, Openbao>) -> Vec<Note> {
+    let mut notes = Vec::new();
+    for node in poll.own {
+        let member = identity(poll, node);
+        // A removed node has its own issue.
+        let is_outside = member.as_ref().zip(poll.membership);
+        if is_outside.is_some_and(|(id, membership)| membership.member(id).is_none()) {
+            continue;
+        }
+        notes.extend(unexpected_at(node).map(|text| Note::BackendError { member, text }));
+    }
+    let permissions = poll.state.memory.permissions_error.iter();
+    let permissions = permissions.filter(|_| poll.leader.is_some());
+    let errors = poll
+        .details
+        .into_iter()
+        .flat_map(|details| details.errors());
+    let errors = errors.chain(permissions).filter(|why| is_unexpected(why));
+    notes.extend(errors.map(|why| Note::BackendError {
+        member: None,
+        text: why.to_string(),
+    }));
+    let autopilot = poll.details.and_then(|details| details.autopilot.as_ref());
+    for (id, server) in autopilot.iter().flat_map(|state| &state.servers) {
+        if !SERVER_STATUSES.contains(&server.status.as_str()) {
+            notes.push(Note::BackendError {
+                member: Some(id.as_str().into()),
+                text: format!("autopilot reports the status \"{}\"", server.status),
+            });
+        }
+    }
+    notes
+}
+
+fn unexpected_at(node: &NodeResponse) -> Option<String> {
+    let reported = &node.reported;
+    if reported.health_error.is_some() {
+        return reported.health_error.clone();
+    }
+    // Without a health report, something else than OpenBao may have responded.
+    let is_openbao = reported.health.is_some() || reported.relayed.is_some();
+    let mut errors = reported.error.iter().chain(&reported.rejection);
+    if let Some(why) = errors.find(|why| is_openbao && is_unexpected(why)) {
+        return Some(why.to_string());
+    }
+    let status = reported.health_status;
+    let is_unsealed = node.answered() && reported.health.is_some();
+    (is_unsealed && !UNSEALED_STATUSES.contains(&status))
+        .then(|| format!("sys/health has the status {status}"))
+}
+
+/// Members call their leader every 5 s. Autopilot calls a server unhealthy after this time, in
+/// milliseconds.
+const SILENT_MS: u64 = 10_000;
+
+/// Whether autopilot may remove any member, and the removals that it has scheduled.
+pub(super) fn scheduled_removals(
+    poll: &Poll<'_, Openbao>,
+    settings: &AutopilotSettings,
+) -> Vec<Note> {
+    let limit = go_duration_ms(&settings.dead_server_last_contact_threshold);
+    let Some(limit) = limit.filter(|_| settings.cleanup_dead_servers) else {
+        return Vec::new();
+    };
+    let silence = |member: &Member| {
+        let autopilot = poll.details?.autopilot.as_ref()?;
+        let server = autopilot.servers.get(member.id.as_str())?;
+        contact_ms(server, poll.details?.age()).filter(|silent| *silent > SILENT_MS)
+    };
+    let silent = poll.members().iter();
+    let mut silent: Vec<(&Member, u64)> = silent
+        .filter_map(|member| Some((member, silence(member)?)))
+        .collect();
+    silent.sort_by_key(|(_, silent_ms)| std::cmp::Reverse(*silent_ms));
+    let voters = poll
+        .members()
+        .iter()
+        .filter(|member| member.role.votes())
+        .count();
+    let mut removable = removable_voters(voters, settings.min_quorum);
+    let mut notes = Vec::new();
+    // `min_quorum` does not protect learners.
+    if removable > 0 || poll.members().len() > voters {
+        notes.push(Note::RemovesSilentMembers { after_ms: limit });
+    }
+    for (member, silent_ms) in silent {
+        if member.role.votes() {
+            if removable == 0 {
+                continue;
+            }
+            removable -= 1;
+        }
+        notes.push(Note::RemovalScheduled {
+            member: member.id.clone(),
+            at: poll.now.plus_ms(limit.saturating_sub(silent_ms)),
+        });
+    }
+    notes
+}
+
+/// Autopilot keeps `min_quorum` voters, and never removes a majority.
+fn removable_voters(voters: usize, min_quorum: u64) -> usize {
+    let kept = usize::try_from(min_quorum).unwrap_or(usize::MAX);
+    let minority = voters.saturating_sub(1) / 2;
+    voters.saturating_sub(kept).min(minority)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{removable_voters, *};
 
     #[test]
     fn log_is_the_reason_only_with_contact_and_same_term() {
@@ -331,5 +579,20 @@ mod tests {
         };
         assert!(with(0));
         assert!(!with(51));
+    }
+
+    #[test]
+    fn autopilot_keeps_minimum_and_majority() {
+        for (voters, min_quorum, expected) in [
+            (3, 3, 0),
+            (4, 3, 1),
+            (5, 3, 2),
+            (7, 3, 3),
+            (7, 5, 2),
+            (3, 9, 0),
+        ] {
+            let found = removable_voters(voters, min_quorum);
+            assert_eq!(found, expected, "{voters} voters, {min_quorum} kept");
+        }
     }
 }

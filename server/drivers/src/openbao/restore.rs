@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_driver_api::{Applied, Exchange, Receipt};
 use quorate_model::{Secret, Step};
 use reqwest::{Method, header::HeaderName};
 use serde::Deserialize;
@@ -19,18 +20,18 @@ use url::Url;
 use super::{
     Openbao,
     answers::{SysLeader, errors, raft_address},
-    change::{SNAPSHOT, interpret_reply},
-    probe::{TOKEN, api_url, without_forwarding},
+    change::interpret_reply,
+    login::TokenStanding,
+    probe::without_forwarding,
     recovery::{TEST_ENTRY, WRITE_TIMEOUT},
-    replies::{node_id, read_json},
+    replies::{SNAPSHOT, TOKEN, api_url, node_id, read_json},
 };
 use crate::{
-    Applied, Exchange, Receipt,
     common::{
         outcome::{interpret_error, leader_unknown, not_sent, refused, reply_record},
         polling::leader_of,
     },
-    http::{HttpError, Reply, address_of},
+    http::{Reply, RequestError, address_of},
 };
 
 /// Each has a new connection, which a load balancer would send to another node.
@@ -83,7 +84,8 @@ impl Openbao {
         let wait = self.cluster.change_timeout * 2 + Duration::from_secs(bytes / BYTES_PER_SECOND);
         let leader = self.active_node(step).await?;
         let login_wait = self.cluster.status_timeout * 2;
-        self.maintain_token(&leader, false, login_wait).await;
+        self.maintain_token(&leader, TokenStanding::NotRejected, login_wait)
+            .await;
         let before = self.read_settings(&leader).await;
         // The upload and the restore may each take `wait`.
         let marker = self.set_marker(&leader, wait * 3).await;
@@ -99,7 +101,8 @@ impl Openbao {
             return Ok(Applied::Unknown { exchange, text });
         }
         // The restore may have removed the token.
-        self.maintain_token(&leader, true, login_wait).await;
+        self.maintain_token(&leader, TokenStanding::Rejected, login_wait)
+            .await;
         let after = self.read_settings(&leader).await;
         let program = if self.is_vault(&self.cluster.state()) {
             "vault"
@@ -108,7 +111,8 @@ impl Openbao {
         };
         Ok(Applied::Accepted(Receipt {
             exchange,
-            note: before.and_then(|it| settings_note(&it, after.as_ref(), program, &leader)),
+            note: before
+                .and_then(|settings| settings_note(&settings, after.as_ref(), program, &leader)),
             ..Receipt::default()
         }))
     }
@@ -118,9 +122,12 @@ impl Openbao {
         let (id, url) = leader_of(self, step).await.ok_or_else(leader_unknown)?;
         let address = {
             let state = self.cluster.state();
-            let member = state.membership.as_ref().and_then(|it| it.member(&id));
+            let member = state
+                .membership
+                .as_ref()
+                .and_then(|membership| membership.member(&id));
             let member = member.filter(|_| !state.address_book.is_shared(&url));
-            member.map(|it| it.address.clone())
+            member.map(|member| member.address.clone())
         };
         let refusal = |why: String| {
             let text = format!(
@@ -135,12 +142,13 @@ impl Openbao {
                 .client
                 .change(Method::GET, &api_url(&url, "sys/leader"));
             let reply = call.within(self.cluster.status_timeout * 2).send().await;
-            let status = reply.and_then(|it| Ok((node_id(&it), read_json::<SysLeader>(&it)?)));
+            let status =
+                reply.and_then(|reply| Ok((node_id(&reply), read_json::<SysLeader>(&reply)?)));
             let (own_id, status) =
                 status.map_err(|why| refusal(format!("does not report its status ({why})")))?;
             // A listener may hide the address.
             let own_address = raft_address(&status.leader_cluster_address);
-            let is_member = own_id.is_none_or(|it| it == id)
+            let is_member = own_id.is_none_or(|own_id| own_id == id)
                 && (own_address.is_empty() || own_address == address);
             if !(status.is_self && is_member) {
                 return Err(refusal(format!("is not {id}, or not active")));
@@ -175,7 +183,8 @@ impl Openbao {
 
     /// Also shows that the token can make the write that ends the recovery.
     async fn set_marker(&self, leader: &Url, ttl: Duration) -> Result<Marker, String> {
-        let (entry, token) = (api_url(leader, TEST_ENTRY), self.token.current());
+        let entry = api_url(leader, TEST_ENTRY);
+        let token = self.token.current();
         self.write_entry(&entry, token.as_ref()).await?;
         let sent = Instant::now();
         let call = self.client.get(&entry).secret_header(TOKEN, token.as_ref());
@@ -197,7 +206,7 @@ impl Openbao {
         Ok(marker)
     }
 
-    async fn look_up(&self, leader: &Url, marker: &Marker) -> Result<Reply, HttpError> {
+    async fn look_up(&self, leader: &Url, marker: &Marker) -> Result<Reply, RequestError> {
         let url = api_url(leader, "sys/wrapping/lookup");
         let call = self
             .client
@@ -240,7 +249,9 @@ impl Openbao {
         let setting = |name: &&str| {
             let value = reported.get(*name)?.to_string().replace('"', "");
             // It becomes part of a command.
-            let is_plain = value.chars().all(|it| it.is_alphanumeric() || it == '.');
+            let is_plain = value
+                .chars()
+                .all(|character| character.is_alphanumeric() || character == '.');
             (is_plain && value.len() <= 32).then(|| (name.replace('_', "-"), value))
         };
         Some(SETTINGS.iter().filter_map(setting).collect())
@@ -278,9 +289,10 @@ fn settings_note(
     program: &str,
     leader: &Url,
 ) -> Option<String> {
-    let (mut changes, mut options) = (Vec::new(), Vec::new());
+    let mut changes = Vec::new();
+    let mut options = Vec::new();
     for (name, value) in before {
-        let now = after.and_then(|it| it.get(name));
+        let now = after.and_then(|settings| settings.get(name));
         if now != Some(value) {
             changes.extend(now.map(|now| format!("{name} from {value} to {now}")));
             options.push(format!("-{name}={value}"));

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     common::wire_text::one_line,
-    http::{Call, HttpError},
+    http::{Call, RequestError},
     snapshot::next_chunk,
 };
 
@@ -50,7 +50,7 @@ impl Openbao {
     }
 }
 
-async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, HttpError> {
+async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, RequestError> {
     let status: SealStatus = status.json().await?;
     if !status.is_automatic() {
         return Ok(Some(Note::ManualUnseal));
@@ -63,13 +63,13 @@ async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, 
         Ok(true) => return Ok(None),
         Ok(false) => false,
         // A key service that drops requests makes the leader wait.
-        Err(HttpError::TimedOut(_)) => true,
+        Err(RequestError::TimedOut(_)) => true,
         Err(other) => return Err(other),
     };
     // A leader that steps down or stops also cuts a snapshot off.
     let role: SysLeader = role.json().await?;
     if !role.is_self {
-        return Err(HttpError::Broken);
+        return Err(RequestError::Broken);
     }
     Ok(Some(Note::SealUnusable {
         seal: one_line(&status.seal, MOST_TYPE_CHARACTERS),
@@ -78,12 +78,12 @@ async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, 
 }
 
 /// Whether the gzip stream ends with its checksum, which the leader writes last.
-async fn is_complete(snapshot: Call) -> Result<bool, HttpError> {
+async fn is_complete(snapshot: Call) -> Result<bool, RequestError> {
     let mut stream = snapshot.stream().await?;
     let mut archive = GzDecoder::new(Discard(SNAPSHOT_UNPACKED.most_usize()));
     let mut left = SNAPSHOT_BYTES.most_usize();
     while let Some(chunk) = next_chunk(&mut stream).await? {
-        let too_large = HttpError::TooLarge(SNAPSHOT_BYTES.most_usize());
+        let too_large = RequestError::TooLarge(SNAPSHOT_BYTES.most_usize());
         left = left.checked_sub(chunk.len()).ok_or(too_large)?;
         if archive.write_all(&chunk).is_err() {
             return Ok(false);

@@ -14,7 +14,7 @@ const INTERVAL_MS: u64 = 10_000;
 const OWN_MOUNTS: [&str; 2] = ["sys-", "auth-token-"];
 
 #[derive(Deserialize)]
-struct Metrics {
+struct TrafficMetrics {
     #[serde(rename = "Samples")]
     samples: Vec<Sample>,
 }
@@ -55,7 +55,7 @@ impl Openbao {
     }
 }
 
-fn count_requests(metrics: &Metrics) -> RequestCounts {
+fn count_requests(metrics: &TrafficMetrics) -> RequestCounts {
     let mut counts = RequestCounts::default();
     for sample in &metrics.samples {
         let route = sample.name.split_once(".route.");

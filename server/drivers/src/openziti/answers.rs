@@ -19,7 +19,7 @@ pub(super) struct DataEnvelope<T> {
 /// which may be a member or only connected.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Row {
+pub(super) struct MemberRow {
     #[serde(deserialize_with = "identifier")]
     pub id: String,
     /// Its control address, `tls:host:port`. Never its API address.
@@ -40,7 +40,7 @@ pub(super) struct Row {
 
 /// `cluster/list-members`
 #[derive(Clone, Debug, Deserialize)]
-pub(super) struct Rows(#[serde(deserialize_with = "bounded_list")] pub Vec<Row>);
+pub(super) struct MemberRows(#[serde(deserialize_with = "bounded_list")] pub Vec<MemberRow>);
 
 /// The same entry in the format of the inspection `connected-peers`.
 #[derive(Clone, Debug, Deserialize)]
@@ -59,7 +59,7 @@ pub(super) struct Peer {
     is_preferred_leader: bool,
 }
 
-impl From<Peer> for Row {
+impl From<Peer> for MemberRow {
     fn from(peer: Peer) -> Self {
         Self {
             id: peer.id,
@@ -137,12 +137,12 @@ impl Inspected {
         serde_json::from_value(self.value(app, "data-model-index")?.clone()).ok()
     }
 
-    pub fn rows(&self, app: &str) -> Option<Vec<Row>> {
+    pub fn rows(&self, app: &str) -> Option<Vec<MemberRow>> {
         #[derive(Deserialize)]
         struct Peers(#[serde(deserialize_with = "bounded_list")] Vec<Peer>);
         let peers = self.value(app, "connected-peers")?.clone();
         let Peers(peers) = serde_json::from_value(peers).ok()?;
-        Some(peers.into_iter().map(Row::from).collect())
+        Some(peers.into_iter().map(MemberRow::from).collect())
     }
 }
 
@@ -237,7 +237,7 @@ pub(super) struct IntegrityResult {
 
 /// The `error` of a response.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-pub(super) struct Problem {
+pub(super) struct ErrorBody {
     #[serde(default)]
     pub code: String,
     #[serde(default)]
@@ -248,13 +248,13 @@ pub(super) struct Problem {
     cause_message: Option<String>,
 }
 
-impl Problem {
+impl ErrorBody {
     /// Parses the first JSON document of a body. A controller that cannot read its own
     /// configuration sends two.
     pub fn of(body: &[u8]) -> Option<Self> {
         #[derive(Deserialize)]
         struct Envelope {
-            error: Problem,
+            error: ErrorBody,
         }
         let mut documents = serde_json::Deserializer::from_slice(body).into_iter::<Envelope>();
         Some(documents.next()?.ok()?.error)
@@ -278,7 +278,7 @@ impl Problem {
     }
 }
 
-impl Row {
+impl MemberRow {
     pub const fn role(&self) -> Role {
         if self.voter {
             Role::Voter
@@ -290,8 +290,8 @@ impl Row {
 
 /// The membership that these entries describe, still without API addresses. If a controller is
 /// listed twice, only the first entry counts; otherwise it would have two votes.
-pub(super) fn membership<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Membership {
-    let member = |row: &Row| Member {
+pub(super) fn membership<'a>(rows: impl IntoIterator<Item = &'a MemberRow>) -> Membership {
+    let member = |row: &MemberRow| Member {
         id: MemberId::from(row.id.as_str()),
         name: row.id.clone(),
         address: row.address.clone(),
@@ -322,7 +322,7 @@ mod tests {
     fn reads_first_of_two_json_documents() {
         let body =
             br#"{"error":{"code":"UNHANDLED","message":"no configuration"},"meta":{}}{"data":[]}"#;
-        let problem = Problem::of(body).unwrap();
+        let problem = ErrorBody::of(body).unwrap();
         assert_eq!(
             (problem.code.as_str(), problem.text().as_str()),
             ("UNHANDLED", "no configuration")
@@ -332,7 +332,7 @@ mod tests {
     #[test]
     fn counts_duplicate_controller_once() {
         let line = r#"{"id":"c1","address":"tls:h:1","voter":true,"leader":true,"connected":true,"readOnly":false}"#;
-        let rows: Vec<Row> = serde_json::from_str(&format!("[{line},{line}]")).unwrap();
+        let rows: Vec<MemberRow> = serde_json::from_str(&format!("[{line},{line}]")).unwrap();
         let reported = membership(&rows);
         assert_eq!(
             (reported.members.len(), reported.configs),
@@ -346,7 +346,7 @@ mod tests {
             br#"{"error":{"code":"INVALID_FIELD","message":"The field contains an invalid value",
             "cause":{"code":"UNHANDLED","message":"add peer failed:\n leadership lost"}}}"#;
         assert_eq!(
-            Problem::of(body).unwrap().text(),
+            ErrorBody::of(body).unwrap().text(),
             "add peer failed: leadership lost"
         );
     }

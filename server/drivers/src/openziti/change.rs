@@ -4,6 +4,7 @@
 
 use std::time::Instant;
 
+use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotReceipt};
 use quorate_model::{Action, MemberId, Role, Step};
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -11,14 +12,12 @@ use url::Url;
 
 use super::{
     Openziti,
-    answers::{DataEnvelope, Problem, Row, SnapshotMade, host_of},
+    answers::{DataEnvelope, ErrorBody, MemberRow, SnapshotMade, host_of},
     identity::Identity,
     memory::RoleChange,
-    outcome::{index_in, interpret_reply, leader_unreadable, read_exchange},
     probe::{ControllerError, fabric},
 };
 use crate::{
-    Applied, Exchange, Receipt, SnapshotReceipt,
     common::{
         outcome::{accepted, interpret_error, not_sent, refused, reply_record},
         polling::leader_of,
@@ -72,7 +71,7 @@ impl Openziti {
 
     /// The address and the member list of the leader that the step was decided on, after checking
     /// that it still leads.
-    async fn leader_now(&self, step: &Step) -> Result<(Url, Vec<Row>), Applied> {
+    async fn leader_now(&self, step: &Step) -> Result<(Url, Vec<MemberRow>), Applied> {
         let Some((id, url)) = leader_of(self, step).await else {
             let text = "The API address of the leader is unknown (see api_address_pattern); nothing was sent.";
             return Err(not_sent("leader-unknown", text));
@@ -89,12 +88,15 @@ impl Openziti {
     }
 
     /// The leader's member list, and the identity in its certificate.
-    async fn list(&self, leader: &Url) -> Result<(Vec<Row>, Option<Identity>), ControllerError> {
+    async fn list(
+        &self,
+        leader: &Url,
+    ) -> Result<(Vec<MemberRow>, Option<Identity>), ControllerError> {
         let wait = self.cluster.status_timeout * 2;
         self.controllers.list(leader, wait).await
     }
 
-    fn learn_added(&self, row: &Row) {
+    fn learn_added(&self, row: &MemberRow) {
         let mut state = self.cluster.state();
         state.memory.evidence.learn_added(&row.id, &row.address);
     }
@@ -102,7 +104,7 @@ impl Openziti {
     async fn add(
         &self,
         leader: &Url,
-        rows: &[Row],
+        rows: &[MemberRow],
         address: &str,
         member: Option<&MemberId>,
     ) -> Result<Applied, Applied> {
@@ -129,7 +131,7 @@ impl Openziti {
         // Only the member list contains the ID of the new member.
         let listed = self.list(leader).await.map(|(rows, _)| rows);
         let listed = listed.unwrap_or_default();
-        let is_new = |row: &&Row| row.address.eq_ignore_ascii_case(address);
+        let is_new = |row: &&MemberRow| row.address.eq_ignore_ascii_case(address);
         let row = listed.iter().find(is_new);
         if let Some(row) = row {
             self.learn_added(row);
@@ -141,7 +143,7 @@ impl Openziti {
     async fn change_role(
         &self,
         leader: &Url,
-        rows: &[Row],
+        rows: &[MemberRow],
         member: &MemberId,
         role: Role,
     ) -> Result<Applied, Applied> {
@@ -183,12 +185,12 @@ impl Openziti {
     async fn half_done(
         &self,
         leader: &Url,
-        row: &Row,
+        row: &MemberRow,
         exchange: Exchange,
         reply: &Reply,
         judged: Applied,
     ) -> Applied {
-        let message = Problem::of(&reply.body).map(|problem| problem.text());
+        let message = ErrorBody::of(&reply.body).map(|problem| problem.text());
         let message = message.unwrap_or_default();
         // The leader checks these conditions first, before it changes anything.
         let before = [
@@ -219,7 +221,7 @@ impl Openziti {
     async fn remove(
         &self,
         leader: &Url,
-        rows: &[Row],
+        rows: &[MemberRow],
         member: &MemberId,
     ) -> Result<Applied, Applied> {
         // The controller answers 200 even for an unknown ID.
@@ -237,7 +239,7 @@ impl Openziti {
     async fn transfer(
         &self,
         leader: &Url,
-        rows: &[Row],
+        rows: &[MemberRow],
         member: Option<&MemberId>,
     ) -> Result<Applied, Applied> {
         let body = match member {
@@ -322,10 +324,161 @@ impl Openziti {
 /// or if the request was not sent.
 type SendResult = Result<(Exchange, Reply), Applied>;
 
-fn find_member<'a>(leader: &Url, rows: &'a [Row], member: &MemberId) -> Result<&'a Row, Applied> {
+fn find_member<'a>(
+    leader: &Url,
+    rows: &'a [MemberRow],
+    member: &MemberId,
+) -> Result<&'a MemberRow, Applied> {
     let row = rows.iter().find(|row| row.id == member.as_str());
     row.ok_or_else(|| {
         let text = "OpenZiti does not list this member.";
         refused(read_exchange(leader), "member-unknown", text)
     })
+}
+
+/// Precedes the log index in the path of a snapshot.
+pub(super) const INDEX_MARK: &str = "-index-";
+
+/// The result of a failed change; `None` for success.
+pub(super) fn interpret_reply(exchange: &Exchange, reply: &Reply) -> Option<Applied> {
+    if (200..300).contains(&reply.status) {
+        return None;
+    }
+    let problem = ErrorBody::of(&reply.body).unwrap_or_default();
+    let message = problem.text();
+    let exchange = exchange.clone();
+    let Some(code) = refusal(reply.status, &problem.code, &message) else {
+        let text = format!(
+            "OpenZiti responded with status {} {} ({message}). The result is unknown.",
+            reply.status, problem.code
+        );
+        return Some(Applied::Unknown { exchange, text });
+    };
+    let text = match code {
+        "no-leader" => "There is no leader. Nothing was changed.".to_owned(),
+        "denied" => "Quorate's identity does not have permission for this.".to_owned(),
+        "newcomer-unreachable" => {
+            format!("The leader cannot reach the controller at this address: {message}.")
+        }
+        "too-soon" => format!("OpenZiti allows this only once a minute: {message}."),
+        _ => format!("OpenZiti rejects this: {message}."),
+    };
+    Some(refused(exchange, code, text))
+}
+
+/// The code for a response that proves that nothing was changed; `None` if the result is unknown.
+fn refusal(status: u16, code: &str, message: &str) -> Option<&'static str> {
+    let has = |part: &str| message.contains(part);
+    match (status, code) {
+        (401 | 403, _) => Some("denied"),
+        (404, _) => Some("not-supported"),
+        (429, _) => Some("too-soon"),
+        (503, "CLUSTER_NO_LEADER") => Some("no-leader"),
+        (500, "TRANSFER_LEADERSHIP_ERROR") if has("no cluster node found") => {
+            Some("member-unknown")
+        }
+        (500, "TRANSFER_LEADERSHIP_ERROR") if has("not a voting member") => {
+            Some("target-not-voter")
+        }
+        (500, "UNHANDLED") if has("snapshot") => Some("refused-by-backend"),
+        // The next leader may still commit the entry.
+        (400, _) if has("leadership lost") || has("leadership transfer") || has("timed out") => {
+            None
+        }
+        (400, _) if has("unable to reach peer") => Some("newcomer-unreachable"),
+        (400..=499, _) => Some("refused-by-backend"),
+        _ => None,
+    }
+}
+
+/// The log index in the name of a snapshot.
+pub(super) fn index_in(path: &str) -> Option<u64> {
+    let (_, rest) = path.rsplit_once(INDEX_MARK)?;
+    rest.parse().ok()
+}
+
+/// For a refusal after reading the member list only.
+pub(super) fn read_exchange(leader: &Url) -> Exchange {
+    let url = fabric(leader, "cluster/list-members");
+    Exchange {
+        sent: json!({ "method": "GET", "url": url.as_str() }),
+        received: Value::Null,
+    }
+}
+
+pub(super) fn leader_unreadable(leader: &Url, why: &ControllerError) -> Applied {
+    let text = match why {
+        ControllerError::Http(why) => {
+            format!("The status of the leader could not be read: {why}; nothing was sent.")
+        }
+        ControllerError::SignIn(why) => {
+            format!("Quorate could not sign in: {why}; nothing was sent.")
+        }
+        ControllerError::NoRight => "Quorate's identity may not list the members.".to_owned(),
+        ControllerError::NotClustered => {
+            "This is a single controller, not part of a cluster.".to_owned()
+        }
+        ControllerError::ErrorBody(status, code, text) => {
+            format!("The status of the leader could not be read: status {status} {code}: {text}.")
+        }
+    };
+    let code = match why {
+        ControllerError::Http(why) => why.code(),
+        ControllerError::SignIn(_) | ControllerError::NoRight => "denied",
+        ControllerError::NotClustered | ControllerError::ErrorBody(..) => "leader-not-readable",
+    };
+    refused(read_exchange(leader), code, text)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn distinguishes_refused_from_unknown_results() {
+        for (status, code, message, expected) in [
+            (503, "CLUSTER_NO_LEADER", "", Some("no-leader")),
+            (503, "TIMEOUT", "", None),
+            (401, "UNAUTHORIZED", "", Some("denied")),
+            (429, "RATE_LIMITED", "", Some("too-soon")),
+            (
+                500,
+                "TRANSFER_LEADERSHIP_ERROR",
+                "no cluster node found with id x",
+                Some("member-unknown"),
+            ),
+            (
+                500,
+                "TRANSFER_LEADERSHIP_ERROR",
+                "error transferring leadership: timeout",
+                None,
+            ),
+            (
+                400,
+                "INVALID_FIELD",
+                "need at least one voter in configuration",
+                Some("refused-by-backend"),
+            ),
+            (
+                400,
+                "INVALID_FIELD",
+                "add peer failed: leadership lost while committing log",
+                None,
+            ),
+            (500, "UNHANDLED", "boom", None),
+        ] {
+            assert_eq!(
+                refusal(status, code, message),
+                expected,
+                "{status} {code} {message}"
+            );
+        }
+    }
+
+    #[test]
+    fn reads_log_index_from_snapshot_name() {
+        let path = "/var/lib/ziti/ctrl.db-quorate-20261121-151900-index-4711";
+        assert_eq!(index_in(path), Some(4711));
+        assert_eq!(index_in("/var/lib/ziti/ctrl.db-20261121"), None);
+    }
 }

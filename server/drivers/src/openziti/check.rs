@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use quorate_driver_api::Diagnosis;
 use quorate_model::Answer;
 use url::Url;
 
@@ -12,8 +13,7 @@ use super::{
     sign_in::{Credentials, SignInError, version},
 };
 use crate::{
-    Diagnosis,
-    common::check::{fine, http_error, problem},
+    common::check::{failed, fine, http_error},
     http::address_of,
 };
 
@@ -60,17 +60,17 @@ impl Openziti {
             ),
             Err(ControllerError::SignIn(why)) => self.sign_in_line(&address, &why),
             Err(ControllerError::Http(why)) => http_error(&address, &why),
-            Err(ControllerError::NoRight) => problem(
+            Err(ControllerError::NoRight) => failed(
                 "permission-missing",
                 format!("Quorate can sign in at {address}, but may not list the members."),
                 "Make the identity an administrator. OpenZiti has no smaller permission for this.",
             ),
-            Err(why @ ControllerError::NotClustered) => problem(
+            Err(why @ ControllerError::NotClustered) => failed(
                 "not-clustered",
                 format!("{address}: {}.", error_text(&why)),
                 "Use controllers that run as a cluster.",
             ),
-            Err(why @ ControllerError::Problem(..)) => problem(
+            Err(why @ ControllerError::ErrorBody(..)) => failed(
                 "unexpected-status",
                 format!("{address}: {}.", error_text(&why)),
                 "Check the log of the controller.",
@@ -82,12 +82,12 @@ impl Openziti {
         let text = format!("{address}: {why}.");
         match why {
             SignInError::Http(why) => http_error(address, why),
-            SignInError::Missing => problem(
+            SignInError::Missing => failed(
                 "credentials-missing",
                 text,
                 "Set username and password_file, or cert_file and key_file.",
             ),
-            SignInError::Refused(_) => problem(
+            SignInError::Refused(_) => failed(
                 "sign-in-refused",
                 text,
                 match self.controllers.sessions.credentials() {
@@ -99,21 +99,21 @@ impl Openziti {
                     }
                 },
             ),
-            SignInError::SecondFactor => problem(
+            SignInError::SecondFactor => failed(
                 "second-factor",
                 text,
                 "Create an identity for Quorate without a second factor.",
             ),
-            SignInError::NotOpenziti => problem(
+            SignInError::NotOpenziti => failed(
                 "not-openziti",
                 text,
                 "Check `kind` and the address. It must be the address of the management API.",
             ),
             SignInError::TooOld(_) => {
-                problem("version-too-old", text, "Upgrade the controllers first.")
+                failed("version-too-old", text, "Upgrade the controllers first.")
             }
-            SignInError::NotTls => problem("plain-http", text, "Use https:// in the seed."),
-            SignInError::Elsewhere => problem(
+            SignInError::NotTls => failed("plain-http", text, "Use https:// in the seed."),
+            SignInError::Elsewhere => failed(
                 "redirected-elsewhere",
                 text,
                 "Use the address of the controller from its own configuration.",

@@ -6,6 +6,7 @@
 
 use std::time::{Duration, Instant};
 
+use quorate_driver_api::{Applied, Exchange, Receipt};
 use quorate_model::{Answer, Note};
 use serde_json::json;
 use url::Url;
@@ -13,14 +14,10 @@ use url::Url;
 use super::{
     Openziti,
     answers::{DataEnvelope, Integrity},
-    change::Request,
-    outcome::{interpret_reply, leader_unreadable},
+    change::{Request, interpret_reply, leader_unreadable},
     probe::{ControllerError, checked, fabric},
 };
-use crate::{
-    Applied, Exchange, Receipt,
-    common::{outcome::refused, wire_text::one_line},
-};
+use crate::common::{outcome::refused, wire_text::one_line};
 
 /// How long the result of an integrity check is cached.
 const INTEGRITY_TTL: Duration = Duration::from_secs(30);
@@ -205,8 +202,10 @@ mod tests {
 
     #[test]
     fn integrity_check_ends_with_a_new_result() {
-        let (none, plain) = (result(None, &json!({})), json!({}));
-        let (first, second) = (result(Some("10:01"), &plain), result(Some("10:02"), &plain));
+        let none = result(None, &json!({}));
+        let plain = json!({});
+        let first = result(Some("10:01"), &plain);
+        let second = result(Some("10:02"), &plain);
         let running = result(Some("10:02"), &json!({ "inProgress": true }));
         assert!(first.is_over(&none) && second.is_over(&first));
         assert!(!first.is_over(&first) && !running.is_over(&first));

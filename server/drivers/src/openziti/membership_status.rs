@@ -8,7 +8,7 @@ use quorate_limits::MEMBERS;
 use quorate_model::{MemberId, Membership};
 
 use super::{
-    answers::{Row, membership},
+    answers::{MemberRow, membership},
     probe::NodeResponse,
 };
 use crate::common::node::membership_source;
@@ -80,7 +80,7 @@ pub(super) fn current_members(
     let source = membership_source(own)?;
     let mut unconfirmed = Vec::new();
     let mut non_members = Vec::new();
-    let mut members: Vec<&Row> = Vec::new();
+    let mut members: Vec<&MemberRow> = Vec::new();
     for row in source.reported.rows.iter().flatten() {
         match classify_row(row, source, own, evidence) {
             MembershipStatus::Member => members.push(row),
@@ -102,7 +102,7 @@ pub(super) fn current_members(
 
 /// Classifies `row` of the list of `source`, using the responses of all others.
 pub(super) fn classify_row(
-    row: &Row,
+    row: &MemberRow,
     source: &NodeResponse,
     responses: &[&NodeResponse],
     evidence: &MembershipEvidence,
@@ -120,7 +120,7 @@ pub(super) fn classify_row(
     }
     let others = || responses.iter().filter(|other| other.id() != source.id());
     let listed_apart = others().any(|other| {
-        let apart = |listed: &Row| !listed.connected && listed.address == row.address;
+        let apart = |listed: &MemberRow| !listed.connected && listed.address == row.address;
         // A controller that lags may still list a removed member.
         is_caught_up(other, source) && other.row(&id).is_some_and(apart)
     });
@@ -184,7 +184,7 @@ mod tests {
 
     use super::*;
 
-    fn row(id: &str, voter: bool, connected: bool) -> Row {
+    fn row(id: &str, voter: bool, connected: bool) -> MemberRow {
         serde_json::from_value(json!({
             "id": id, "address": format!("tls:{id}:1"), "voter": voter,
             "leader": id == "c1", "connected": connected, "readOnly": false
@@ -192,21 +192,21 @@ mod tests {
         .unwrap()
     }
 
-    fn response(id: &str, rows: Vec<Row>) -> NodeResponse {
+    fn response(id: &str, rows: Vec<MemberRow>) -> NodeResponse {
         let url = Url::parse(&format!("https://{id}:1280")).unwrap();
         let mut response = NodeResponse::new(url, Some(id.into()), Answer::Answered);
         response.reported.rows = Some(rows);
         response
     }
 
-    fn voters(connected: bool) -> Vec<Row> {
+    fn voters(connected: bool) -> Vec<MemberRow> {
         ["c1", "c2", "c3"]
             .iter()
             .map(|id| row(id, true, connected))
             .collect()
     }
 
-    fn with_x(connected: bool) -> Vec<Row> {
+    fn with_x(connected: bool) -> Vec<MemberRow> {
         let mut rows = voters(true);
         rows.push(row("x", false, connected));
         rows

@@ -82,7 +82,10 @@ impl Memory {
     /// Members that a change of role has left outside the cluster, with the address at which to add
     /// them again.
     pub fn outside(&self) -> impl Iterator<Item = (&MemberId, &str)> {
-        let settled = self.role_changes.iter().filter(|(_, it)| it.is_settled());
+        let settled = self
+            .role_changes
+            .iter()
+            .filter(|(_, change)| change.is_settled());
         settled.map(|(id, change)| (id, change.address.as_str()))
     }
 }
@@ -107,12 +110,18 @@ impl Openziti {
             error.and_then(|why| why.note(None, "the API addresses of the controllers"));
         if let Ok(lines) = lines {
             for line in &lines.data {
-                if let Some(address) = line.origin().filter(|it| http::may_follow(url, it)) {
+                if let Some(address) = line
+                    .origin()
+                    .filter(|address| http::may_follow(url, address))
+                {
                     let id = MemberId::from(line.id.as_str());
                     state.address_book.add_reported(id, address);
                 }
             }
-            let revision = state.membership.as_ref().map(|it| it.revision.clone());
+            let revision = state
+                .membership
+                .as_ref()
+                .map(|membership| membership.revision.clone());
             state.memory.addresses = Some((Instant::now(), revision));
         }
     }
@@ -124,14 +133,20 @@ fn needs_addresses(state: &State<Openziti>, soon: Duration) -> bool {
     let Some((at, revision)) = &state.memory.addresses else {
         return true;
     };
-    let mut members = state.membership.iter().flat_map(|it| &it.members);
+    let mut members = state
+        .membership
+        .iter()
+        .flat_map(|membership| &membership.members);
     let without_address = members.any(|member| state.address_book.url_of(member).is_none());
     let lasts = if without_address {
         soon
     } else {
         ADDRESSES_LAST
     };
-    let present = state.membership.as_ref().map(|it| &it.revision);
+    let present = state
+        .membership
+        .as_ref()
+        .map(|membership| &membership.revision);
     at.elapsed() > lasts || revision.as_ref() != present
 }
 
@@ -146,7 +161,11 @@ pub(super) fn learn(
         return;
     };
     let memory = &mut state.memory;
-    for before in state.membership.iter().flat_map(|it| &it.members) {
+    for before in state
+        .membership
+        .iter()
+        .flat_map(|membership| &membership.members)
+    {
         if current.member(&before.id).is_none() {
             memory.evidence.learn_removed(before.id.as_str());
         }

@@ -6,7 +6,9 @@
 use quorate_test_support::openziti::description::Description;
 use serde::de::DeserializeOwned;
 
-use super::answers::{InspectedValue, Integrity, IntegrityResult, Problem, Row, SnapshotMade};
+use super::answers::{
+    ErrorBody, InspectedValue, Integrity, IntegrityResult, MemberRow, SnapshotMade,
+};
 
 /// Parses a sample value from the description in which every field differs from its default.
 fn read<T: DeserializeOwned>(description: &Description, name: &str) -> T {
@@ -18,8 +20,8 @@ fn read<T: DeserializeOwned>(description: &Description, name: &str) -> T {
 fn fields_match_the_api_description() {
     let description = Description::read();
     let text = || "sample".to_owned();
-    let row: Row = read(&description, "clusterMemberListValue");
-    let reported = Row {
+    let row: MemberRow = read(&description, "clusterMemberListValue");
+    let reported = MemberRow {
         id: text(),
         address: text(),
         voter: true,
@@ -62,7 +64,7 @@ fn errors_match_the_api_description() {
         assert_eq!(fields[field]["type"], "string", "{definition}.{field}");
     }
     let body = br#"{"error":{"code":"sample","message":"m","cause":{"reason":"the reason"}}}"#;
-    let problem = Problem::of(body).unwrap();
+    let problem = ErrorBody::of(body).unwrap();
     assert_eq!(
         (problem.code.as_str(), problem.text().as_str()),
         ("sample", "the reason")

@@ -9,16 +9,15 @@ use serde_json::json;
 use url::Url;
 
 use super::{
-    answers::{DataEnvelope, Inspected, ModelIndex, Problem, Row, Rows, membership},
+    answers::{DataEnvelope, ErrorBody, Inspected, MemberRow, MemberRows, ModelIndex, membership},
     identity::Identity,
-    report::own_membership,
     sessions::Sessions,
     sign_in::{Session, SignInError},
     version::Version,
 };
 use crate::{
     common::node::{self, NodeStatus, Position},
-    http::{Call, Client, HttpError, Reply},
+    http::{Call, Client, Reply, RequestError},
 };
 
 /// The maximum size of one value from one controller: the list of all members.
@@ -34,7 +33,7 @@ pub(super) type NodeResponse = node::NodeResponse<ControllerStatus>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ControllerStatus {
     /// Its own list of members and other connected controllers.
-    pub(super) rows: Option<Vec<Row>>,
+    pub(super) rows: Option<Vec<MemberRow>>,
     pub(super) index: Option<ModelIndex>,
     /// An error of its inspection, or why the index is missing.
     pub(super) note: Option<Note>,
@@ -44,11 +43,11 @@ pub(crate) struct ControllerStatus {
 
 impl NodeResponse {
     /// The entry about itself. A controller lists itself only if it is a member.
-    pub(super) fn own_row(&self) -> Option<&Row> {
+    pub(super) fn own_row(&self) -> Option<&MemberRow> {
         self.row(self.id()?)
     }
 
-    pub(super) fn row(&self, id: &MemberId) -> Option<&Row> {
+    pub(super) fn row(&self, id: &MemberId) -> Option<&MemberRow> {
         let mut rows = self.reported.rows.iter().flatten();
         rows.find(|row| row.id == id.as_str())
     }
@@ -127,14 +126,14 @@ pub(super) struct ControllerClient {
 /// Why a controller could not be read.
 #[derive(Clone, Debug)]
 pub(super) enum ControllerError {
-    Http(HttpError),
+    Http(RequestError),
     SignIn(SignInError),
     /// Signed in, but without permission to list the members.
     NoRight,
     /// A single controller, not part of a cluster.
     NotClustered,
     /// An error response: status, code and text.
-    Problem(u16, String, String),
+    ErrorBody(u16, String, String),
 }
 
 impl ControllerError {
@@ -152,7 +151,7 @@ impl ControllerError {
             Self::NotClustered => Answer::InvalidResponse(
                 "this is a single controller, not part of a cluster".to_owned(),
             ),
-            Self::Problem(status, code, text) => {
+            Self::ErrorBody(status, code, text) => {
                 Answer::InvalidResponse(format!("status {status} {code}: {text}"))
             }
         }
@@ -161,9 +160,9 @@ impl ControllerError {
     /// The HTTP status of an error response.
     const fn status(&self) -> Option<u16> {
         match self {
-            Self::Problem(status, ..)
-            | Self::Http(HttpError::Status { status, .. })
-            | Self::SignIn(SignInError::Http(HttpError::Status { status, .. })) => Some(*status),
+            Self::ErrorBody(status, ..)
+            | Self::Http(RequestError::Status { status, .. })
+            | Self::SignIn(SignInError::Http(RequestError::Status { status, .. })) => Some(*status),
             _ => None,
         }
     }
@@ -224,7 +223,7 @@ impl ControllerClient {
     async fn session(&self, url: &Url, wait: Duration) -> Result<Session, ControllerError> {
         match tokio::time::timeout(wait, self.sessions.session(url)).await {
             Ok(outcome) => outcome.map_err(ControllerError::SignIn),
-            Err(_) => Err(ControllerError::Http(HttpError::TimedOut(wait))),
+            Err(_) => Err(ControllerError::Http(RequestError::TimedOut(wait))),
         }
     }
 
@@ -233,15 +232,15 @@ impl ControllerClient {
         &self,
         url: &Url,
         within: Duration,
-    ) -> Result<(Vec<Row>, Option<Identity>), ControllerError> {
+    ) -> Result<(Vec<MemberRow>, Option<Identity>), ControllerError> {
         let endpoint = fabric(url, "cluster/list-members");
         let reply = self
             .read(url, within, || self.client.get(&endpoint).for_pulse())
             .await?;
         let identity = reply.certificate.as_deref().and_then(Identity::of);
-        let rows: DataEnvelope<Rows> = checked(&reply)?;
+        let rows: DataEnvelope<MemberRows> = checked(&reply)?;
         if rows.data.0.iter().any(|row| row.id.is_empty()) {
-            let why = HttpError::Shape("a member has no ID".to_owned());
+            let why = RequestError::Shape("a member has no ID".to_owned());
             return Err(ControllerError::Http(why));
         }
         Ok((rows.data.0, identity))
@@ -367,11 +366,11 @@ pub(super) fn checked<T: serde::de::DeserializeOwned>(reply: &Reply) -> Result<T
     let Some(wire) = reply.problem() else {
         return reply.json().map_err(ControllerError::Http);
     };
-    match Problem::of(&reply.body) {
+    match ErrorBody::of(&reply.body) {
         Some(problem) if problem.code == "SERVER_NOT_RUNNING_IN_HA_MODE" => {
             Err(ControllerError::NotClustered)
         }
-        Some(problem) => Err(ControllerError::Problem(
+        Some(problem) => Err(ControllerError::ErrorBody(
             reply.status,
             problem.code.clone(),
             problem.text(),
@@ -390,6 +389,17 @@ fn escape_regex(id: &str) -> String {
         pattern.push(letter);
     }
     pattern
+}
+
+/// The membership according to one controller. Its list also contains controllers that are only connected to
+/// it; these are left out.
+pub(super) fn own_membership(node: &NodeResponse, current: &Membership) -> Option<Membership> {
+    let rows = node.reported.rows.as_ref()?;
+    let is_member = |row: &&MemberRow| {
+        let id = MemberId::from(row.id.as_str());
+        row.voter || !row.connected || current.member(&id).is_some()
+    };
+    Some(membership(rows.iter().filter(is_member)))
 }
 
 #[cfg(test)]

@@ -2,14 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use quorate_model::{MemberId, Membership, Progress, SelfReport};
+use quorate_model::{Capability, MemberId, Membership, Note, Progress, SelfReport, Verb};
 
 use super::{
     Openziti,
-    answers::{Row, membership},
-    probe::NodeResponse,
+    answers::MemberRow,
+    membership_status::{CurrentMembers, current_members},
+    probe::{NodeResponse, own_membership},
+    version::Version,
 };
-use crate::common::observation::Poll;
+use crate::common::backend::Poll;
 
 /// The ID of the controller that sent a response; `None` if the response is irrelevant for the cluster, for
 /// example because the controller is not a member.
@@ -21,17 +23,6 @@ pub(super) fn identity(poll: &Poll<'_, Openziti>, node: &NodeResponse) -> Option
         .membership
         .is_none_or(|found| found.member(&id).is_some());
     is_listed.then_some(id)
-}
-
-/// The membership according to one controller. Its list also contains controllers that are only connected to
-/// it; these are left out.
-pub(super) fn own_membership(node: &NodeResponse, current: &Membership) -> Option<Membership> {
-    let rows = node.reported.rows.as_ref()?;
-    let is_member = |row: &&Row| {
-        let id = MemberId::from(row.id.as_str());
-        row.voter || !row.connected || current.member(&id).is_some()
-    };
-    Some(membership(rows.iter().filter(is_member)))
 }
 
 pub(super) fn self_report(
@@ -46,7 +37,8 @@ pub(super) fn self_report(
         .and_then(|leader| leader.reported.index.as_ref());
     let timeline = leader.and_then(|index| index.timeline.as_ref());
     let index = node.reported.index.as_ref();
-    let comparable = index.filter(|it| timeline.is_none() || it.timeline.as_ref() == timeline);
+    let comparable =
+        index.filter(|index| timeline.is_none() || index.timeline.as_ref() == timeline);
     let known = |name: &str| {
         let found = poll.membership?.member(&MemberId::from(name))?;
         Some(found.id.clone())
@@ -70,7 +62,7 @@ pub(super) fn self_report(
 /// Whether the leader is connected to each of the others. Reports of followers are ignored: up to version 2.0
 /// they show healthy followers as disconnected.
 pub(super) fn progress(poll: &Poll<'_, Openziti>) -> BTreeMap<MemberId, Progress> {
-    let of = |row: &Row| Progress {
+    let of = |row: &MemberRow| Progress {
         healthy: Some(row.connected),
         is_lost: !row.connected && !row.leader,
         ..Progress::default()
@@ -79,4 +71,171 @@ pub(super) fn progress(poll: &Poll<'_, Openziti>) -> BTreeMap<MemberId, Progress
     rows.flatten()
         .map(|row| (MemberId::from(row.id.as_str()), of(row)))
         .collect()
+}
+
+/// Adds these issues to those that all backends have. Invalid responses count only at addresses
+/// that belong to no known member.
+pub(super) fn complete_notes(poll: &Poll<'_, Openziti>, notes: &mut Vec<Note>) {
+    let members = poll
+        .own
+        .iter()
+        .filter(|node| poll.membership.is_some() && identity(poll, node).is_some());
+    let members: Vec<String> = members.map(|node| node.address()).collect();
+    notes.retain(
+        |note| !matches!(note, Note::InvalidResponse { address, .. } if members.contains(address)),
+    );
+    if let Some(current) = current_members(poll.own, &poll.state.memory.evidence) {
+        let unconfirmed = current.unconfirmed.iter().cloned();
+        notes.extend(unconfirmed.map(|member| Note::MaybeNoMember { member }));
+        notes.extend(apart(poll.own, &current.membership));
+        notes.extend(still_running(poll, &current));
+        notes.extend(left_outside(poll, &current.membership));
+    }
+    notes.extend(builds(poll.own));
+    let members = poll
+        .own
+        .iter()
+        .filter(|node| identity(poll, node).is_some());
+    let inspections = members.filter_map(|node| node.reported.note.as_ref());
+    let memory = &poll.state.memory;
+    let failed_reads = memory.addresses_error.iter().chain(&memory.integrity_error);
+    for note in inspections.chain(failed_reads) {
+        if !notes.contains(note) {
+            notes.push(note.clone());
+        }
+    }
+    let integrity = memory.integrity.clone();
+    notes.extend(integrity.map(|text| Note::BackendUnhealthy { text }));
+}
+
+/// Controllers of the same network that form a separate cluster.
+fn apart(own: &[&NodeResponse], membership: &Membership) -> Option<Note> {
+    let voters = |node: &NodeResponse| -> Vec<MemberId> {
+        let rows = node.reported.rows.iter().flatten().filter(|row| row.voter);
+        rows.map(|row| MemberId::from(row.id.as_str())).collect()
+    };
+    let elsewhere = |node: &&&NodeResponse| {
+        let voters = voters(node);
+        !voters.is_empty() && voters.iter().all(|id| membership.member(id).is_none())
+    };
+    let addresses: Vec<String> = own
+        .iter()
+        .filter(elsewhere)
+        .map(|node| node.address())
+        .collect();
+    (!addresses.is_empty()).then_some(Note::TwoClusters { addresses })
+}
+
+/// Former members that are still connected.
+fn still_running(poll: &Poll<'_, Openziti>, current: &CurrentMembers) -> Vec<Note> {
+    let former = |id: &str| {
+        let memory = &poll.state.memory;
+        let waits = memory.outside().any(|(outside, _)| outside.as_str() == id);
+        memory.evidence.removed.contains(id) && !waits
+    };
+    current
+        .non_members
+        .iter()
+        .filter(|(id, _)| former(id))
+        .map(|(id, address)| Note::RemovedStillRunning {
+            member: MemberId::from(id.as_str()),
+            address: address.clone(),
+        })
+        .collect()
+}
+
+fn left_outside(poll: &Poll<'_, Openziti>, membership: &Membership) -> Vec<Note> {
+    let outside = poll.state.memory.outside();
+    outside
+        .filter(|(id, _)| membership.member(id).is_none())
+        .map(|(member, address)| Note::LeftOutside {
+            member: member.clone(),
+            address: address.to_owned(),
+        })
+        .collect()
+}
+
+/// While members run different builds, the whole cluster refuses to change its model.
+fn builds(own: &[&NodeResponse]) -> Option<Note> {
+    let mut builds: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for row in own.iter().filter_map(|node| node.own_row()) {
+        if !row.version.is_empty() {
+            builds.entry(&row.version).or_default().push(&row.id);
+        }
+    }
+    let listed: Vec<String> = builds
+        .iter()
+        .map(|(version, ids)| format!("{version} on {}", ids.join(", ")))
+        .collect();
+    let read_only = own
+        .iter()
+        .filter_map(|node| node.own_row())
+        .any(|row| row.read_only);
+    let text = match (builds.len() > 1, read_only) {
+        (true, _) => format!(
+            "The members run different builds ({}). Until all run the same, OpenZiti's data model is read-only.",
+            listed.join("; ")
+        ),
+        (false, true) => "OpenZiti's data model is read-only at the moment.".to_owned(),
+        (false, false) => return None,
+    };
+    Some(Note::BackendUnhealthy { text })
+}
+
+pub(super) fn capabilities(leader: Option<&NodeResponse>) -> Vec<Capability> {
+    Verb::USUAL
+        .into_iter()
+        .chain([Verb::CheckIntegrity])
+        .map(|action| Capability {
+            action,
+            supported: true,
+            note: note(action, leader),
+            target: true,
+            adds_download: false,
+        })
+        .collect()
+}
+
+/// What users should know about an action on this cluster.
+fn note(verb: Verb, leader: Option<&NodeResponse>) -> Option<String> {
+    match verb {
+        Verb::AddLearner => Some(
+            "Enter the control address that the new controller advertises, tls:host:port. It must be running, trust the same root certificate, and belong to no other cluster."
+                .to_owned(),
+        ),
+        Verb::Promote | Verb::Transfer => {
+            let coarse = leader.is_some_and(|leader| {
+                !leader.version().is_some_and(Version::reports_applied_index)
+            });
+            let coarse = coarse.then_some(
+                "Before version 2.1, OpenZiti reports only the index of router data. This makes \"in sync\" less reliable.",
+            );
+            let preferred = preferred(leader).filter(|_| verb == Verb::Transfer);
+            let sentences: Vec<String> = preferred
+                .into_iter()
+                .chain(coarse.map(str::to_owned))
+                .collect();
+            (!sentences.is_empty()).then(|| sentences.join(" "))
+        }
+        Verb::Snapshot => Some(
+            "The snapshot stays on the leader's disk, next to its database. Only one per minute is possible."
+                .to_owned(),
+        ),
+        _ => None,
+    }
+}
+
+/// Preferred leaders take leadership back automatically.
+fn preferred(leader: Option<&NodeResponse>) -> Option<String> {
+    let rows = leader?.reported.rows.iter().flatten();
+    let names: Vec<&str> = rows
+        .filter(|row| row.preferred_leader && row.voter && row.connected)
+        .map(|row| row.id.as_str())
+        .collect();
+    (!names.is_empty()).then(|| {
+        format!(
+            "{} is a preferred leader: any other leader transfers leadership back to it after about ten seconds.",
+            names.join(" or ")
+        )
+    })
 }

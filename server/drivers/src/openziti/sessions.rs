@@ -19,10 +19,10 @@ use quorate_limits::MEMBERS;
 use url::Url;
 
 use super::{
-    oidc,
+    sign_in,
     sign_in::{Credentials, Session, SessionKind, SignInError, WHOLE_SIGN_IN, sign_in},
 };
-use crate::http::{Client, HttpError};
+use crate::http::{Client, RequestError};
 
 /// How long a refusal is remembered.
 const REFUSED_FOR: Duration = Duration::from_secs(60);
@@ -32,7 +32,7 @@ const FAILED_FOR: Duration = Duration::from_secs(2);
 type Attempt = Shared<BoxFuture<'static, Result<Session, SignInError>>>;
 
 /// A sign-in, running or completed, and the renewal of its session.
-struct Entry {
+struct SessionEntry {
     attempt: Attempt,
     begun: Instant,
     renewal: Option<(Attempt, Instant)>,
@@ -48,7 +48,7 @@ pub(super) struct Sessions {
 
 #[derive(Default)]
 struct SessionCache {
-    entries: BTreeMap<Url, Entry>,
+    entries: BTreeMap<Url, SessionEntry>,
     /// Controllers that refuse tokens of other members, and since when. Remembered for
     /// [`REFUSED_FOR`].
     refusing_shared: BTreeMap<Url, Instant>,
@@ -99,7 +99,7 @@ impl Sessions {
             url.clone(),
         ));
         cache.forget_old();
-        let entry = Entry {
+        let entry = SessionEntry {
             attempt: attempt.clone(),
             begun: Instant::now(),
             renewal: None,
@@ -119,8 +119,8 @@ impl Sessions {
             return false;
         }
         if session.issuer == *url {
-            let is_it = |entry: &mut Entry| matches!(entry.attempt.peek(), Some(Ok(present)) if present.token == session.token);
-            if cache.entries.get_mut(url).is_some_and(is_it) {
+            let has_token = |entry: &mut SessionEntry| matches!(entry.attempt.peek(), Some(Ok(present)) if present.token == session.token);
+            if cache.entries.get_mut(url).is_some_and(has_token) {
                 cache.entries.remove(url);
             }
         } else {
@@ -181,7 +181,7 @@ impl SessionCache {
     }
 }
 
-impl Entry {
+impl SessionEntry {
     /// Uses a completed renewal, and starts one that is due.
     fn settle(&mut self, client: &Client) {
         if let Some((renewal, begun)) = &self.renewal {
@@ -201,7 +201,8 @@ impl Entry {
             && session.is_due()
             && let Some(refresh) = session.refresh.clone()
         {
-            let renewing = oidc::renew(client.clone(), session.issuer.clone(), refresh);
+            let renewing =
+                sign_in::renew_with_oidc(client.clone(), session.issuer.clone(), refresh);
             self.renewal = Some((start(renewing), Instant::now()));
         }
     }
@@ -228,7 +229,9 @@ impl Entry {
 fn start(signing: impl Future<Output = Result<Session, SignInError>> + Send + 'static) -> Attempt {
     let bounded = tokio::time::timeout(WHOLE_SIGN_IN, signing);
     let whole = bounded.map(|outcome| {
-        outcome.unwrap_or(Err(SignInError::Http(HttpError::TimedOut(WHOLE_SIGN_IN))))
+        outcome.unwrap_or(Err(SignInError::Http(RequestError::TimedOut(
+            WHOLE_SIGN_IN,
+        ))))
     });
     let attempt = whole.boxed().shared();
     // Drives the sign-in to its end even if nobody waits for it.

@@ -9,7 +9,7 @@ use quorate_model::{Member, MemberId, Membership, Role};
 use super::messages::{GetConfigurationResponse, NONVOTER, STAGING, Server, StatsResponse, VOTER};
 use crate::{
     common::wire_text::{SENTENCE, is_safe_identifier, one_line},
-    http::HttpError,
+    http::RequestError,
 };
 
 /// The Raft state of a node.
@@ -45,9 +45,9 @@ impl Stats {
 
     /// # Errors
     /// If a value is missing or invalid.
-    pub fn read(reported: &StatsResponse) -> Result<Self, HttpError> {
+    pub fn read(reported: &StatsResponse) -> Result<Self, RequestError> {
         let text = |key: &str| reported.stats.get(key).map(String::as_str);
-        let wrong = |key: &str| HttpError::Shape(format!("`{key}` of its Stats"));
+        let wrong = |key: &str| RequestError::Shape(format!("`{key}` of its Stats"));
         let number = |key: &'static str| {
             text(key)
                 .and_then(|text| text.parse::<u64>().ok())
@@ -58,7 +58,7 @@ impl Stats {
             Some("Candidate") => State::Candidate,
             Some("Leader") => State::Leader,
             Some("Shutdown") => State::Shutdown,
-            Some(unknown) => return Err(HttpError::UnknownState(one_line(unknown, SENTENCE))),
+            Some(unknown) => return Err(RequestError::UnknownState(one_line(unknown, SENTENCE))),
             None => return Err(wrong("state")),
         };
         let last_index = number("last_log_index")?;
@@ -119,11 +119,13 @@ fn milliseconds(text: &str) -> Option<u64> {
 ///
 /// # Errors
 /// If it contains an invalid ID, address or suffrage, or a member twice.
-pub(super) fn configuration(reported: &GetConfigurationResponse) -> Result<Membership, HttpError> {
+pub(super) fn configuration(
+    reported: &GetConfigurationResponse,
+) -> Result<Membership, RequestError> {
     if reported.further > 0 {
         MEMBERS.count_reached();
         let count = u64::try_from(reported.servers.len() + reported.further);
-        return Err(HttpError::TooManyMembers(count.unwrap_or(u64::MAX)));
+        return Err(RequestError::TooManyMembers(count.unwrap_or(u64::MAX)));
     }
     let members: Vec<Member> = reported
         .servers
@@ -131,16 +133,19 @@ pub(super) fn configuration(reported: &GetConfigurationResponse) -> Result<Membe
         .map(member)
         .collect::<Result<_, _>>()?;
     let ids: BTreeSet<&MemberId> = members.iter().map(|member| &member.id).collect();
-    let addresses: BTreeSet<&str> = members.iter().map(|it| it.address.as_str()).collect();
+    let addresses: BTreeSet<&str> = members
+        .iter()
+        .map(|member| member.address.as_str())
+        .collect();
     if ids.len() < members.len() || addresses.len() < members.len() {
         let why = "its configuration contains an ID or address twice";
-        return Err(HttpError::Shape(why.to_owned()));
+        return Err(RequestError::Shape(why.to_owned()));
     }
     Ok(Membership::simple(members))
 }
 
-fn member(server: &Server) -> Result<Member, HttpError> {
-    let wrong = |what: &str| Err(HttpError::Shape(format!("{what} in its configuration")));
+fn member(server: &Server) -> Result<Member, RequestError> {
+    let wrong = |what: &str| Err(RequestError::Shape(format!("{what} in its configuration")));
     if server.id.is_empty() || !is_safe_identifier(&server.id) {
         return wrong("an invalid ID");
     }
@@ -269,7 +274,7 @@ mod tests {
             server("c", "10.0.0.3:1", STAGING),
         ])
         .unwrap();
-        let roles: Vec<_> = good.members.iter().map(|it| it.role).collect();
+        let roles: Vec<_> = good.members.iter().map(|member| member.role).collect();
         assert_eq!(roles, [Role::Voter, Role::Learner, Role::Learner]);
         assert!(of(Vec::new()).unwrap().members.is_empty());
         for bad in [

@@ -16,26 +16,22 @@
 
 use std::time::Duration;
 
-use quorate_model::{Action, MemberId, Membership, Step};
+use quorate_driver_api::{Applied, Depth, Exchange, Receipt, SnapshotReceipt};
+use quorate_model::{Action, Member, MemberId, Membership, Role, Step};
 use serde_json::{Value, json};
 use url::Url;
 
 use super::{
     Raftadmin,
     error_codes::{ChangeEffect, effect, excerpt, latest_index},
+    grpc::{Limits, OperationResult, operate},
     messages::{AddRequest, Method, NameRequest, Nothing, TransferRequest},
-    operation::{Limits, OperationResult, operate},
     probe::{read_status, stats},
 };
 use crate::{
-    Applied, Driver as _, Exchange, Receipt, SnapshotReceipt,
     common::outcome::{not_sent, refused},
-    http::address_of,
+    http::{address_of, has_port, origin},
 };
-
-mod call;
-
-use call::{Call, plan_call};
 
 /// How long an operation may wait in the library's queue.
 const ENQUEUE: Duration = Duration::from_secs(5);
@@ -57,13 +53,14 @@ impl Raftadmin {
 
     /// The leader's address and the call to send, after all the checks that the library does not
     /// make. `Err` is a refusal: nothing is sent.
-    async fn prepare(&self, step: &Step) -> Result<(Url, Call), Applied> {
+    async fn prepare(&self, step: &Step) -> Result<(Url, ChangeCall), Applied> {
         let Some(leader) = &step.leader else {
             return Err(not_sent("no-leader", "No leader is known."));
         };
         if self.state().membership.is_none() {
             // Quorate may have just been started.
-            self.observe(self.status_timeout * 2).await;
+            self.poll_members(Depth::Complete, self.status_timeout * 2)
+                .await;
         }
         let Some(url) = self.state().url_of(leader) else {
             let text = format!("The raftadmin address of {leader} is unknown; nothing was sent.");
@@ -91,7 +88,7 @@ impl Raftadmin {
         })?;
         let own = reported.configuration.member(leader);
         if reported.leads_from().is_none()
-            || reported.leads_from() != own.map(|it| it.address.as_str())
+            || reported.leads_from() != own.map(|member| member.address.as_str())
         {
             let text = format!("{leader} is no longer the leader; nothing was sent.");
             return Err(not_sent("not-leader", text));
@@ -123,7 +120,7 @@ impl Raftadmin {
         Err(not_sent("of-another-cluster", text))
     }
 
-    async fn send(&self, step: &Step, url: &Url, call: Call) -> Applied {
+    async fn send(&self, step: &Step, url: &Url, call: ChangeCall) -> Applied {
         if call.method == Method::Snapshot {
             return self.snapshot(step, url, call).await;
         }
@@ -143,7 +140,12 @@ impl Raftadmin {
     /// The index of the configuration that the step was decided on. 0, which disables the
     /// comparison, for calls that do not change the membership and if the library does not report
     /// an index.
-    async fn index_to_compare(&self, step: &Step, url: &Url, call: &Call) -> Result<u64, Applied> {
+    async fn index_to_compare(
+        &self,
+        step: &Step,
+        url: &Url,
+        call: &ChangeCall,
+    ) -> Result<u64, Applied> {
         let Some(leader) = step.leader.as_ref().filter(|_| call.is_compared) else {
             return Ok(0);
         };
@@ -178,9 +180,16 @@ impl Raftadmin {
         Ok(index)
     }
 
-    async fn send_call(&self, url: &Url, call: &Call, previous_index: u64) -> OperationResult {
-        let (client, limits) = (&self.clients.changes, self.limits());
-        let (id, address) = (call.id.clone(), call.address.clone());
+    async fn send_call(
+        &self,
+        url: &Url,
+        call: &ChangeCall,
+        previous_index: u64,
+    ) -> OperationResult {
+        let client = &self.clients.changes;
+        let limits = self.limits();
+        let id = call.id.clone();
+        let address = call.address.clone();
         let method = call.method;
         match method {
             Method::AddNonvoter | Method::AddVoter => {
@@ -212,7 +221,7 @@ impl Raftadmin {
 
     /// Takes a snapshot, which stays on the leader. If only the newest configuration entry has not
     /// reached the state machine yet, the library refuses; a barrier waits for it.
-    async fn snapshot(&self, step: &Step, url: &Url, call: Call) -> Applied {
+    async fn snapshot(&self, step: &Step, url: &Url, call: ChangeCall) -> Applied {
         let client = &self.clients.changes;
         let limits = Limits {
             settle: SNAPSHOT,
@@ -245,7 +254,7 @@ impl Raftadmin {
     }
 }
 
-fn exchange(url: &Url, call: &Call, index: u64, outcome: &OperationResult) -> Exchange {
+fn exchange(url: &Url, call: &ChangeCall, index: u64, outcome: &OperationResult) -> Exchange {
     let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
     let sent = json!({
         "to": address_of(url),
@@ -283,4 +292,139 @@ fn to_applied(
         Some(ChangeEffect::NotDone { code, text }) => refused(exchange, code, text),
         Some(ChangeEffect::Unknown { text }) => Applied::Unknown { exchange, text },
     }
+}
+
+/// The call for one step.
+struct ChangeCall {
+    pub method: Method,
+    /// The member to change.
+    pub id: String,
+    pub address: String,
+    /// Whether this changes the membership and is therefore sent as compare-and-set.
+    pub is_compared: bool,
+}
+
+/// The call for an action, with the members as the leader has them.
+fn plan_call(step: &Step, members: &Membership, leader: &MemberId) -> Result<ChangeCall, Applied> {
+    let known = |id: &MemberId| -> Result<&Member, Applied> {
+        let unknown = || {
+            not_sent(
+                "member-unknown",
+                format!("{id} is not a member; nothing was sent."),
+            )
+        };
+        members.member(id).ok_or_else(unknown)
+    };
+    let about = |method: Method, member: &Member, is_compared: bool| ChangeCall {
+        method,
+        id: member.id.0.clone(),
+        address: member.address.clone(),
+        is_compared,
+    };
+    let alone = |method: Method| ChangeCall {
+        method,
+        id: String::new(),
+        address: String::new(),
+        is_compared: false,
+    };
+    match &step.action {
+        Action::AddLearner { address, member } => {
+            plan_new_member(address, member.as_ref(), members)
+        }
+        Action::Promote { member } => match known(member)? {
+            voter if voter.role.votes() => Err(not_sent(
+                "already-voter",
+                format!("{member} is already a voter."),
+            )),
+            learner => Ok(about(Method::AddVoter, learner, true)),
+        },
+        Action::Demote { member } => match known(member)? {
+            learner if !learner.role.votes() => Err(not_sent(
+                "already-learner",
+                format!("{member} is already a learner."),
+            )),
+            voter => {
+                not_the_leader(voter, leader).map(|()| about(Method::DemoteVoter, voter, true))
+            }
+        },
+        Action::Remove { member } => {
+            let found = known(member)?;
+            not_the_leader(found, leader)?;
+            Ok(about(Method::RemoveServer, found, true))
+        }
+        Action::Transfer {
+            member: Some(member),
+        } => {
+            let target = known(member)?;
+            if target.id == *leader {
+                return Err(not_sent(
+                    "is-leader",
+                    format!("{member} is already the leader."),
+                ));
+            }
+            if target.role != Role::Voter {
+                let text = format!("{member} is not a voter and cannot become the leader.");
+                return Err(not_sent("target-not-voter", text));
+            }
+            Ok(about(Method::LeadershipTransferToServer, target, false))
+        }
+        Action::Transfer { member: None } => Ok(alone(Method::LeadershipTransfer)),
+        Action::Snapshot => Ok(alone(Method::Snapshot)),
+        Action::Defragment { .. }
+        | Action::CheckIntegrity
+        | Action::Compact
+        | Action::Disarm
+        | Action::AcceptCluster
+        | Action::Recover { .. } => Err(not_sent(
+            "not-supported",
+            "raftadmin does not support this.",
+        )),
+    }
+}
+
+/// If the leader is demoted or removed, the library shuts its Raft down until the process restarts.
+fn not_the_leader(member: &Member, leader: &MemberId) -> Result<(), Applied> {
+    if member.id == *leader {
+        let text = format!("{leader} is the leader. Transfer leadership first.");
+        return Err(not_sent("is-leader", text));
+    }
+    Ok(())
+}
+
+fn plan_new_member(
+    address: &str,
+    id: Option<&MemberId>,
+    members: &Membership,
+) -> Result<ChangeCall, Applied> {
+    let Some(id) = id else {
+        let text = "The ID of the new member is missing. raftadmin does not report it.";
+        return Err(not_sent("id-not-given", text));
+    };
+    let address = address.trim();
+    let parsed = origin(&format!("http://{address}"));
+    if parsed.is_err() || !has_port(address) || address.ends_with('/') {
+        let text = "The address must be the Raft address of the new member, like 10.0.0.4:7000.";
+        return Err(not_sent("address-malformed", text));
+    }
+    if members.member(id).is_some() {
+        let text = format!("{id} is already a member; nothing was sent.");
+        return Err(not_sent("already-member", text));
+    }
+    if let Some(other) = members
+        .members
+        .iter()
+        .find(|other| other.address == address)
+    {
+        let text = format!(
+            "{address} is the address of {}; nothing was sent.",
+            other.id
+        );
+        return Err(not_sent("address-taken", text));
+    }
+    Ok(ChangeCall {
+        method: Method::AddNonvoter,
+        id: id.0.clone(),
+        address: address.to_owned(),
+        is_compared: true,
+    })
 }

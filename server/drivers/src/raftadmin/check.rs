@@ -2,17 +2,17 @@
 //! Read-only.
 
 use futures::future::join_all;
+use quorate_driver_api::Diagnosis;
 use url::Url;
 
 use super::{
     Raftadmin,
     grpc::GrpcError,
-    probe::{NodeStatus, read_status},
+    probe::{RaftStatus, read_status},
 };
 use crate::{
-    Diagnosis,
-    common::check::{fine, http_error, problem},
-    http::{HttpError, address_of},
+    common::check::{failed, fine, http_error},
+    http::{RequestError, address_of},
 };
 
 impl Raftadmin {
@@ -20,7 +20,7 @@ impl Raftadmin {
         let seeds = self.state().seeds.clone();
         if seeds.is_empty() {
             let text = "No address is configured.".to_owned();
-            return vec![problem("no-seeds", text, "Give `seeds`.")];
+            return vec![failed("no-seeds", text, "Give `seeds`.")];
         }
         let found = join_all(seeds.iter().map(|seed| self.seed_line(seed))).await;
         let lines = found.into_iter().zip(&seeds);
@@ -33,20 +33,20 @@ impl Raftadmin {
         let address = address_of(seed);
         match self.read_seed_status(seed).await {
             Ok(status) => reached_line(&address, &status),
-            Err(why) if why.has_no_such_service() => problem(
+            Err(why) if why.has_no_such_service() => failed(
                 "not-raftadmin",
                 format!("{address}: {why}."),
                 "Check the port, and that the program registers raftadmin on this server.",
             ),
             Err(GrpcError::Http(why)) => {
-                let why = if why == HttpError::Broken && self.speaks_tls(seed).await {
-                    HttpError::NeedsTls
+                let why = if why == RequestError::Broken && self.speaks_tls(seed).await {
+                    RequestError::NeedsTls
                 } else {
                     why
                 };
                 http_error_line(&address, &why)
             }
-            Err(why) => problem(
+            Err(why) => failed(
                 "not-answered",
                 format!("{address}: {why}."),
                 "Check the log of the member.",
@@ -55,10 +55,10 @@ impl Raftadmin {
     }
 
     /// Tries up to three times, because a connection may break before the real cause arrives.
-    async fn read_seed_status(&self, seed: &Url) -> Result<NodeStatus, GrpcError> {
+    async fn read_seed_status(&self, seed: &Url) -> Result<RaftStatus, GrpcError> {
         let mut reported = read_status(&self.clients.reads, seed, self.status_timeout).await;
         for _ in 0..2 {
-            if !matches!(reported, Err(GrpcError::Http(HttpError::Broken))) {
+            if !matches!(reported, Err(GrpcError::Http(RequestError::Broken))) {
                 break;
             }
             reported = read_status(&self.clients.reads, seed, self.status_timeout).await;
@@ -75,18 +75,18 @@ impl Raftadmin {
         }
         match read_status(&self.clients.reads, &secure, self.status_timeout).await {
             Ok(_) | Err(GrpcError::Service { .. }) => true,
-            Err(GrpcError::Http(HttpError::Handshake(why))) => {
+            Err(GrpcError::Http(RequestError::Handshake(why))) => {
                 why.starts_with("the server reports")
             }
-            Err(GrpcError::Http(why)) => matches!(why, HttpError::Untrusted(_)),
+            Err(GrpcError::Http(why)) => matches!(why, RequestError::Untrusted(_)),
         }
     }
 }
 
-fn reached_line(address: &str, status: &NodeStatus) -> Diagnosis {
+fn reached_line(address: &str, status: &RaftStatus) -> Diagnosis {
     let members = status.configuration.members.len();
     if members == 0 {
-        return problem(
+        return failed(
             "outside",
             format!("{address} is running but does not belong to a cluster."),
             "Use the address of a member.",
@@ -96,13 +96,13 @@ fn reached_line(address: &str, status: &NodeStatus) -> Diagnosis {
     fine("seed-reached", text)
 }
 
-fn http_error_line(address: &str, why: &HttpError) -> Diagnosis {
+fn http_error_line(address: &str, why: &RequestError) -> Diagnosis {
     let mut line = http_error(address, why);
     let hint = match why {
-        HttpError::Broken => {
+        RequestError::Broken => {
             "Check that this is the port of raftadmin and not of Raft (if they differ, set `api_address_pattern`), and if it requires a client certificate."
         }
-        HttpError::Shape(_) => "Check `kind`.",
+        RequestError::Shape(_) => "Check `kind`.",
         _ => return line,
     };
     line.hint = Some(hint.to_owned());

@@ -3,7 +3,7 @@
 
 use tonic::Code;
 
-use super::{grpc::GrpcError, operation::OperationResult};
+use super::grpc::{GrpcError, OperationResult};
 use crate::common::wire_text::one_line;
 
 /// The effect of an operation that was not confirmed.
@@ -158,7 +158,7 @@ mod tests {
     #![allow(clippy::panic)]
 
     use super::*;
-    use crate::http::HttpError;
+    use crate::http::RequestError;
 
     #[test]
     fn only_known_early_errors_mean_not_done() {
@@ -210,12 +210,12 @@ mod tests {
 
     #[test]
     fn sent_operation_without_result_is_unknown() {
-        let refused = interpret_no_result(&GrpcError::Http(HttpError::Refused));
+        let refused = interpret_no_result(&GrpcError::Http(RequestError::Refused));
         assert!(
             matches!(refused, ChangeEffect::NotDone { .. }),
             "{refused:?}"
         );
-        let broken = interpret_no_result(&GrpcError::Http(HttpError::Broken));
+        let broken = interpret_no_result(&GrpcError::Http(RequestError::Broken));
         assert!(matches!(broken, ChangeEffect::Unknown { .. }), "{broken:?}");
         let forgotten = interpret_no_result(&GrpcError::Service {
             code: Code::Unknown,

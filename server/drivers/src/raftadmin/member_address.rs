@@ -60,7 +60,8 @@ impl AddressRule {
     /// For a Raft address, `host:port`.
     pub fn of_address(&self, address: &str) -> Option<Url> {
         let own = origin(&format!("http://{address}")).ok()?;
-        let (host, port) = (own.host_str()?, own.port_or_known_default()?);
+        let host = own.host_str()?;
+        let port = own.port_or_known_default()?;
         let text = match &self.pattern {
             Some(pattern) => pattern
                 .replace("{host}", host)
@@ -75,8 +76,7 @@ impl AddressRule {
 
     pub fn of_members(&self, membership: &Membership) -> BTreeMap<MemberId, MemberAddress> {
         let url = |member: &Member| self.of_address(&member.address);
-        let members = membership.members.iter();
-        let all: Vec<Url> = members.filter_map(url).collect();
+        let all: Vec<Url> = membership.members.iter().filter_map(url).collect();
         let member_address = |member: &Member| match url(member) {
             None => MemberAddress::Unknown,
             Some(url) if all.iter().filter(|other| **other == url).count() > 1 => {
@@ -84,8 +84,9 @@ impl AddressRule {
             }
             Some(url) => MemberAddress::Known(url),
         };
-        let members = membership.members.iter();
-        members
+        membership
+            .members
+            .iter()
             .map(|member| (member.id.clone(), member_address(member)))
             .collect()
     }

@@ -1,23 +1,32 @@
 //! Combines the responses of one poll into an observation. No I/O; only the state changes.
+//!
+//! Raftadmin does not report the following, so it stays unknown:
+//! - The version of any program: there is no method for it.
+//! - The ID of the node that answers. Only its address identifies it. So two names for one node, or
+//!   a load balancer in front of several, are noticed only at the leader, which reports its own
+//!   address.
+//! - The index of the configuration: read when a change needs it (see `change.rs`), not in polls.
+//! - The log index of a member that does not answer: the leader's data on its followers is not
+//!   available.
+//! - How much the state machine has applied while entries are in its queue.
+//! - The content of a snapshot: it stays with the leader, which reports only its index and term.
 
 use std::collections::BTreeMap;
 
 use quorate_model::{
-    Answer, Kind, Member, MemberId, Membership, NodeReport, Note, Observation, Progress,
-    ResponseDetails, ResponseStatus, Revision, SelfReport, Term,
+    Answer, Capability, Kind, Member, MemberId, Membership, NodeReport, Note, Observation,
+    Progress, ResponseDetails, ResponseStatus, Revision, SelfReport, Term, Verb,
 };
 
 use super::{
     answers::State,
-    capability::capabilities,
     member_address::MemberAddress,
     poll_state::{PollState, membership_source},
-    probe::{NodeResponse, NodeStatus},
+    probe::{NodeResponse, RaftStatus},
 };
 use crate::{
-    clock,
     common::{
-        history::{former_voters, leading_node, several_leaders},
+        lineage::{former_voters, leading_node, several_leaders},
         notes::{about_addresses, quote_member_errors},
     },
     http::address_of,
@@ -43,7 +52,7 @@ pub(super) fn build_observation(state: &mut PollState, responses: &[NodeResponse
         // raftadmin reports neither.
         program: None,
         version: None,
-        taken_at: clock::now(),
+        taken_at: quorate_clock::now(),
         membership_remembered: !reported && membership.is_some(),
         progress: progress(responses, &nodes),
         membership,
@@ -72,8 +81,9 @@ fn reports(
     responses: &[NodeResponse],
 ) -> Vec<NodeReport> {
     let addresses = state.address_rule.of_members(membership);
-    let members = membership.members.iter();
-    let mut reports: Vec<NodeReport> = members
+    let mut reports: Vec<NodeReport> = membership
+        .members
+        .iter()
         .map(|member| {
             report(
                 state,
@@ -110,7 +120,7 @@ fn report(
         },
         asked: address,
         answer,
-        at: clock::now(),
+        at: quorate_clock::now(),
         says: None,
     };
     let found = member_address
@@ -146,14 +156,14 @@ fn report(
 }
 
 fn leads_as(response: &NodeResponse, member: &Member) -> bool {
-    let from = response.cluster_status().and_then(NodeStatus::leads_from);
+    let from = response.cluster_status().and_then(RaftStatus::leads_from);
     from == Some(member.address.as_str())
 }
 
 fn report_of(
     id: MemberId,
     response: &NodeResponse,
-    status: Option<&NodeStatus>,
+    status: Option<&RaftStatus>,
     membership: &Membership,
 ) -> NodeReport {
     NodeReport {
@@ -178,7 +188,7 @@ fn report_by_address(response: &NodeResponse) -> NodeReport {
     }
 }
 
-fn self_report(id: &MemberId, status: &NodeStatus, membership: &Membership) -> SelfReport {
+fn self_report(id: &MemberId, status: &RaftStatus, membership: &Membership) -> SelfReport {
     let own = &status.configuration;
     let stats = &status.stats;
     let stopped = "Raft has been shut down; restart the process";
@@ -187,10 +197,10 @@ fn self_report(id: &MemberId, status: &NodeStatus, membership: &Membership) -> S
         claims_leadership: status.leads_from().is_some(),
         names_leader: status.leader.as_ref().map(|address| {
             let named = |of: &Membership| {
-                let mut members = of.members.iter();
-                members
-                    .find(|it| it.address == *address)
-                    .map(|it| it.id.clone())
+                of.members
+                    .iter()
+                    .find(|member| member.address == *address)
+                    .map(|member| member.id.clone())
             };
             named(own)
                 .or_else(|| named(membership))
@@ -200,7 +210,8 @@ fn self_report(id: &MemberId, status: &NodeStatus, membership: &Membership) -> S
         last_index: Some(stats.last_index),
         commit_index: stats.commit_index,
         applied_index: stats.applied_index,
-        voter_by_own_account: belongs.then(|| own.member(id).is_some_and(|it| it.role.votes())),
+        voter_by_own_account: belongs
+            .then(|| own.member(id).is_some_and(|member| member.role.votes())),
         revision: belongs.then(|| own.revision.clone()),
         fault: (stats.state == State::Shutdown).then(|| stopped.to_owned()),
         ..SelfReport::default()
@@ -244,11 +255,12 @@ fn notes(state: &PollState, responses: &[NodeResponse]) -> Vec<Note> {
     notes.extend(former_voters(responses, &state.former_voters, None));
     let related = responses
         .iter()
-        .filter(|it| !is_foreign(it) || state.former_voters.contains(&it.url));
+        .filter(|response| !is_foreign(response) || state.former_voters.contains(&response.url));
     notes.extend(several_leaders(related.filter_map(|node| {
         let status = node.cluster_status()?;
-        let (from, own) = (status.leads_from()?, &status.configuration);
-        let entry = own.voters().find(|it| it.address == from)?;
+        let from = status.leads_from()?;
+        let own = &status.configuration;
+        let entry = own.voters().find(|voter| voter.address == from)?;
         leading_node(node, &entry.id, own, Some(status.stats.last_index))
     })));
     if responses.iter().any(|response| response.reported.is_some()) {
@@ -287,4 +299,26 @@ fn differing(
     });
     let different: BTreeMap<MemberId, Revision> = different.collect();
     state.differing.replace(different)
+}
+
+const ID_NOTE: &str =
+    "Also enter the ID of the new member from its own configuration. raftadmin does not check it.";
+const SNAPSHOT_NOTE: &str = "The snapshot stays at the leader. raftadmin cannot download it.";
+const TRANSFER_NOTE: &str =
+    "raftadmin does not report the new leader. Quorate finds it with the next poll.";
+
+pub(super) fn capabilities() -> Vec<Capability> {
+    let capability = |action: Verb| Capability {
+        action,
+        supported: true,
+        note: match action {
+            Verb::AddLearner => Some(ID_NOTE.to_owned()),
+            Verb::Snapshot => Some(SNAPSHOT_NOTE.to_owned()),
+            Verb::Transfer => Some(TRANSFER_NOTE.to_owned()),
+            _ => None,
+        },
+        target: true,
+        adds_download: false,
+    };
+    Verb::USUAL.into_iter().map(capability).collect()
 }

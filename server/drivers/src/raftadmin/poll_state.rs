@@ -9,7 +9,7 @@ use url::Url;
 
 use super::{
     member_address::AddressRule,
-    probe::{NodeResponse, NodeStatus},
+    probe::{NodeResponse, RaftStatus},
 };
 use crate::common::notes::DifferingViews;
 
@@ -77,7 +77,7 @@ impl PollState {
     /// Whether a node belongs to this cluster. Nodes do not report a cluster ID. So a node belongs
     /// to another cluster if its configuration has no member in common with the known one, by ID
     /// and address.
-    pub fn is_own(&self, status: &NodeStatus) -> bool {
+    pub fn is_own(&self, status: &RaftStatus) -> bool {
         let Some(membership) = &self.membership else {
             return true;
         };
@@ -138,19 +138,24 @@ impl PollState {
 pub(super) fn membership_source<'a>(
     state: &PollState,
     responses: &'a [NodeResponse],
-) -> Option<&'a NodeStatus> {
-    let ours: Vec<&NodeStatus> = responses
+) -> Option<&'a RaftStatus> {
+    let ours: Vec<&RaftStatus> = responses
         .iter()
         .filter_map(NodeResponse::cluster_status)
         .filter(|status| state.is_own(status))
         .collect();
-    let rank = |status: &&&NodeStatus| {
+    let rank = |status: &&&RaftStatus| {
         let own = status.leads_from().filter(|from| {
-            let mut members = status.configuration.members.iter();
-            members.any(|member| member.address == *from)
+            status
+                .configuration
+                .members
+                .iter()
+                .any(|member| member.address == *from)
         });
         let naming = own.map(|own| {
-            let named = ours.iter().filter(|it| it.leader.as_deref() == Some(own));
+            let named = ours
+                .iter()
+                .filter(|status| status.leader.as_deref() == Some(own));
             named.count()
         });
         (naming, status.stats.term, status.stats.last_index)
@@ -170,7 +175,7 @@ mod tests {
         messages::{GetConfigurationResponse, Server, StatsResponse},
     };
 
-    fn status(state: &str, term: u64, leader: &str, members: &str) -> NodeStatus {
+    fn status(state: &str, term: u64, leader: &str, members: &str) -> RaftStatus {
         let mut stats: BTreeMap<String, String> = [
             "last_log_index",
             "commit_index",
@@ -191,7 +196,7 @@ mod tests {
             address: format!("{id}:1"),
         };
         let servers = members.split(' ').map(server).collect();
-        NodeStatus {
+        RaftStatus {
             stats: Stats::read(&StatsResponse { stats }).unwrap(),
             leader: (!leader.is_empty()).then(|| leader.to_owned()),
             configuration: configuration(&GetConfigurationResponse {
@@ -202,7 +207,7 @@ mod tests {
         }
     }
 
-    fn response(host: &str, status: NodeStatus) -> NodeResponse {
+    fn response(host: &str, status: RaftStatus) -> NodeResponse {
         let url = format!("http://{host}:1").parse().unwrap();
         NodeResponse {
             reported: Some(status),
@@ -291,7 +296,7 @@ mod tests {
         let gone: Url = "http://c:1".parse().unwrap();
         state.learn(&[
             response("a", status("Leader", 3, "a:1", "a b")),
-            NodeResponse::no_answer(gone, None, &crate::http::HttpError::Refused),
+            NodeResponse::no_answer(gone, None, &crate::http::RequestError::Refused),
         ]);
         assert!(!asks(&state));
     }

@@ -13,16 +13,16 @@ use super::{
 };
 use crate::{
     common::{node, wire_text::is_safe_identifier},
-    http::{Connections, HttpError},
+    http::{Connections, RequestError},
 };
 
 /// The response from one address. The status is complete or missing: if one call fails, nothing from
 /// the node counts.
-pub(super) type NodeResponse = node::NodeResponse<Option<NodeStatus>>;
+pub(super) type NodeResponse = node::NodeResponse<Option<RaftStatus>>;
 
 /// What a node reports.
 #[derive(Clone, Debug)]
-pub(super) struct NodeStatus {
+pub(super) struct RaftStatus {
     pub stats: Stats,
     /// The Raft address of the leader that it names; its own if it leads.
     pub leader: Option<String>,
@@ -31,14 +31,14 @@ pub(super) struct NodeStatus {
 
 impl NodeResponse {
     /// Its status, if it belongs to a cluster.
-    pub(super) fn cluster_status(&self) -> Option<&NodeStatus> {
+    pub(super) fn cluster_status(&self) -> Option<&RaftStatus> {
         self.reported
             .as_ref()
             .filter(|status| !status.configuration.members.is_empty())
     }
 }
 
-impl NodeStatus {
+impl RaftStatus {
     /// The Raft address that it leads from; `None` if it does not claim leadership.
     pub fn leads_from(&self) -> Option<&str> {
         self.leader.as_deref().filter(|_| self.stats.is_leader())
@@ -53,7 +53,7 @@ pub(super) async fn probe_node(
     wait: Duration,
 ) -> NodeResponse {
     let mut status = read_status(client, &url, wait).await;
-    let elsewhere = |status: &NodeStatus| {
+    let elsewhere = |status: &RaftStatus| {
         let from = status.leads_from().map(str::to_owned);
         from.filter(|from| expected.as_ref().is_some_and(|own| own != from))
     };
@@ -91,7 +91,7 @@ pub(super) async fn read_status(
     client: &Connections,
     url: &Url,
     wait: Duration,
-) -> Result<NodeStatus, GrpcError> {
+) -> Result<RaftStatus, GrpcError> {
     // Sent first and alone: if several calls wait for the same connection, only one learns why it
     // failed.
     let stats = stats(client, url, wait).await?;
@@ -106,12 +106,13 @@ pub(super) async fn read_status(
             wait
         ),
     );
-    let (leader, reported) = (leader?.address, reported?);
+    let leader = leader?.address;
+    let reported = reported?;
     if !is_safe_identifier(&leader) {
-        let why = HttpError::Shape("the address of its leader".to_owned());
+        let why = RequestError::Shape("the address of its leader".to_owned());
         return Err(GrpcError::Http(why));
     }
-    Ok(NodeStatus {
+    Ok(RaftStatus {
         stats,
         leader: (!leader.is_empty()).then_some(leader),
         configuration: configuration(&reported).map_err(GrpcError::Http)?,

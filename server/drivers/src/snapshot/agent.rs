@@ -85,14 +85,14 @@ pub(super) fn verify(file: File) -> Result<Verified, SnapshotError> {
     }
     let group = content.last_group.ok_or(SnapshotError::Missing(GROUP))?;
     let only = (content.groups == 1).then_some(group);
-    let members = only.iter().flat_map(|it| &it.members);
+    let members = only.iter().flat_map(|group| &group.members);
     Ok(Verified {
         revision: None,
-        index: only.as_ref().map(|it| it.index),
-        term: only.as_ref().map(|it| it.term),
+        index: only.as_ref().map(|group| group.index),
+        term: only.as_ref().map(|group| group.term),
         configuration_index: None,
         members: members
-            .map(|it| (it.id.clone(), it.role != Role::Learner))
+            .map(|member| (member.id.clone(), member.role != Role::Learner))
             .collect(),
         bytes: reader.inner.bytes,
         sha256: hex(&reader.inner.digest.finalize()),
@@ -177,7 +177,10 @@ mod tests {
         for length in (0..RECORDED.len()).step_by(256) {
             assert!(verified(&RECORDED[..length]).is_err(), "{length} bytes");
         }
-        let at = RECORDED.windows(5).position(|it| it == b"hello").unwrap();
+        let at = RECORDED
+            .windows(5)
+            .position(|window| window == b"hello")
+            .unwrap();
         let mut changed = RECORDED.to_vec();
         changed[at] ^= 1;
         assert!(matches!(verified(&changed), Err(SnapshotError::Digest(_))));

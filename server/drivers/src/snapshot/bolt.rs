@@ -32,7 +32,7 @@ pub(super) enum Bucket {
 pub(super) type Pair = (Vec<u8>, Vec<u8>);
 
 #[derive(Debug)]
-struct Entry {
+struct PageEntry {
     key: Vec<u8>,
     is_bucket: bool,
     value: Vec<u8>,
@@ -111,7 +111,7 @@ impl<R: Read + Seek> Store<R> {
         None
     }
 
-    fn entries(&mut self, bucket: &Bucket) -> Result<Vec<Entry>, DamagedStore> {
+    fn entries(&mut self, bucket: &Bucket) -> Result<Vec<PageEntry>, DamagedStore> {
         let mut found = Vec::new();
         match bucket {
             Bucket::Inline(page) => leaf(page, &mut found)?,
@@ -124,7 +124,7 @@ impl<R: Read + Seek> Store<R> {
         &mut self,
         page: u64,
         depth: u32,
-        found: &mut Vec<Entry>,
+        found: &mut Vec<PageEntry>,
     ) -> Result<(), DamagedStore> {
         if depth > DEEPEST {
             return Err(DamagedStore);
@@ -170,19 +170,17 @@ fn meta(page: &[u8]) -> Result<(u64, u64, u64), DamagedStore> {
         .ok_or(DamagedStore)
 }
 
-fn leaf(page: &[u8], found: &mut Vec<Entry>) -> Result<(), DamagedStore> {
+fn leaf(page: &[u8], found: &mut Vec<PageEntry>) -> Result<(), DamagedStore> {
     for at in elements(page)? {
         let part = |offset| u32_at(page, at + offset).ok_or(DamagedStore);
-        let (flags, key) = (
-            part(0)?,
-            at.checked_add(size(part(4)?)?).ok_or(DamagedStore)?,
-        );
+        let flags = part(0)?;
+        let key = at.checked_add(size(part(4)?)?).ok_or(DamagedStore)?;
         let value = key.checked_add(size(part(8)?)?).ok_or(DamagedStore)?;
         let end = value.checked_add(size(part(12)?)?).ok_or(DamagedStore)?;
         if found.len() >= MOST_ENTRIES {
             return Err(DamagedStore);
         }
-        found.push(Entry {
+        found.push(PageEntry {
             key: page.get(key..value).ok_or(DamagedStore)?.to_vec(),
             is_bucket: flags & IS_BUCKET != 0,
             value: page.get(value..end).ok_or(DamagedStore)?.to_vec(),

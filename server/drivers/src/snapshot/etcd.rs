@@ -74,7 +74,8 @@ pub(super) fn verify(mut file: File) -> Result<Verified, SnapshotError> {
 /// Checks the digest at the end. Returns the digest of the whole file.
 fn digest(file: &mut File, length: u64) -> Result<String, SnapshotError> {
     file.seek(SeekFrom::Start(0)).map_err(SnapshotError::Read)?;
-    let (mut store, mut whole) = (Sha256::new(), Sha256::new());
+    let mut store = Sha256::new();
+    let mut whole = Sha256::new();
     let mut left = length;
     let mut piece = vec![0_u8; 64 * 1024];
     while left > 0 {

@@ -7,15 +7,13 @@ use std::{
 };
 
 use bytes::Bytes;
+use quorate_driver_api::{Applied, Exchange, SnapshotTarget};
 use quorate_limits::{SNAPSHOT_BYTES, SNAPSHOT_SILENCE};
 use serde_json::{Value, json};
 use tokio::{fs::File, io::AsyncWriteExt as _};
 
 use super::{Verified, verify};
-use crate::{
-    Applied, Exchange, SnapshotTarget,
-    http::{HttpError, Stream},
-};
+use crate::http::{RequestError, Stream};
 
 /// Why no snapshot was saved: a code, and a sentence without its full stop.
 pub type SnapshotFailure = (&'static str, String);
@@ -110,7 +108,8 @@ fn has_room(target: &SnapshotTarget) -> Result<(), SnapshotFailure> {
         return Ok(());
     }
     SNAPSHOT_BYTES.count_reached();
-    let (free, min_free) = (free / (1024 * 1024), MIN_FREE / (1024 * 1024));
+    let free = free / (1024 * 1024);
+    let min_free = MIN_FREE / (1024 * 1024);
     let text = format!(
         "the disk of the data directory has only {free} MB free, but {min_free} MB must stay free"
     );
@@ -136,10 +135,10 @@ async fn rename_durably(part: &Path, file: &Path) -> std::io::Result<()> {
 ///
 /// # Errors
 /// If the member sends nothing for too long, or the connection breaks.
-pub async fn next_chunk(stream: &mut Stream) -> Result<Option<Bytes>, HttpError> {
+pub async fn next_chunk(stream: &mut Stream) -> Result<Option<Bytes>, RequestError> {
     let silence = Duration::from_secs(SNAPSHOT_SILENCE.most);
     let chunk = stream.chunk(silence).await;
-    if matches!(chunk, Err(HttpError::TimedOut(_))) {
+    if matches!(chunk, Err(RequestError::TimedOut(_))) {
         SNAPSHOT_SILENCE.count_reached();
     }
     chunk

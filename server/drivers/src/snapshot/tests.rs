@@ -33,8 +33,15 @@ fn sums(meta: &str, state: &[u8]) -> String {
     )
 }
 
+/// Whether an archive has its closing blocks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ArchiveEnd {
+    Closed,
+    Cut,
+}
+
 /// An archive of the parts in this order, with or without its closing blocks.
-fn archive(parts: &[(&str, &[u8])], closed: bool) -> Vec<u8> {
+fn archive(parts: &[(&str, &[u8])], end: ArchiveEnd) -> Vec<u8> {
     let mut builder = tar::Builder::new(Vec::new());
     for (name, content) in parts {
         let mut header = tar::Header::new_gnu();
@@ -43,7 +50,7 @@ fn archive(parts: &[(&str, &[u8])], closed: bool) -> Vec<u8> {
         builder.append_data(&mut header, name, *content).unwrap();
     }
     let mut bytes = builder.into_inner().unwrap();
-    if !closed {
+    if end == ArchiveEnd::Cut {
         bytes.truncate(bytes.len() - 1024);
     }
     let mut gzip = GzEncoder::new(Vec::new(), Compression::none());
@@ -52,7 +59,8 @@ fn archive(parts: &[(&str, &[u8])], closed: bool) -> Vec<u8> {
 }
 
 fn whole() -> Vec<u8> {
-    let (state, meta) = (state(), meta(20_000));
+    let state = state();
+    let meta = meta(20_000);
     let sums = sums(&meta, &state);
     archive(
         &[
@@ -61,7 +69,7 @@ fn whole() -> Vec<u8> {
             ("SHA256SUMS", sums.as_bytes()),
             ("SHA256SUMS.sealed", &[7; 191]),
         ],
-        true,
+        ArchiveEnd::Closed,
     )
 }
 
@@ -111,31 +119,32 @@ fn accident_22_detects_snapshot_truncated_anywhere() {
 fn accident_22_detects_truncated_but_closed_stream() {
     // Such a file results if the server fails in the middle but still closes its gzip stream
     // properly.
-    let (state, meta) = (state(), meta(20_000));
+    let state = state();
+    let meta = meta(20_000);
     let sums = sums(&meta, &state);
     let meta = ("meta.json", meta.as_bytes());
     let state = ("state.bin", &state[..]);
     let sums = ("SHA256SUMS", sums.as_bytes());
     assert!(matches!(
-        broken(&archive(&[meta, state], true)),
+        broken(&archive(&[meta, state], ArchiveEnd::Closed)),
         SnapshotError::Missing("SHA256SUMS")
     ));
     assert!(matches!(
-        broken(&archive(&[meta, state, sums], true)),
+        broken(&archive(&[meta, state, sums], ArchiveEnd::Closed)),
         SnapshotError::Missing("SHA256SUMS.sealed")
     ));
     let empty = ("SHA256SUMS.sealed", &[][..]);
     assert!(matches!(
-        broken(&archive(&[meta, state, sums, empty], true)),
+        broken(&archive(&[meta, state, sums, empty], ArchiveEnd::Closed)),
         SnapshotError::Empty(_)
     ));
     let sealed = ("SHA256SUMS.sealed", &[7; 191][..]);
     assert!(matches!(
-        broken(&archive(&[meta, state, sums, sealed], false)),
+        broken(&archive(&[meta, state, sums, sealed], ArchiveEnd::Cut)),
         SnapshotError::NoEnd | SnapshotError::Cut(_)
     ));
     assert!(matches!(
-        broken(&archive(&[meta, sums, state, sealed], true)),
+        broken(&archive(&[meta, sums, state, sealed], ArchiveEnd::Closed)),
         SnapshotError::OutOfOrder(_)
     ));
 }
@@ -157,7 +166,8 @@ fn detects_any_flipped_bit() {
 
 #[test]
 fn detects_wrong_digest_in_valid_archive() {
-    let (state, meta) = (state(), meta(20_000));
+    let state = state();
+    let meta = meta(20_000);
     let sums = sums(&meta, b"another state");
     let parts = [
         ("meta.json", meta.as_bytes()),
@@ -166,7 +176,7 @@ fn detects_wrong_digest_in_valid_archive() {
         ("SHA256SUMS.sealed", &[7; 191][..]),
     ];
     assert!(
-        matches!(broken(&archive(&parts, true)), SnapshotError::Digest(name) if name == "state.bin")
+        matches!(broken(&archive(&parts, ArchiveEnd::Closed)), SnapshotError::Digest(name) if name == "state.bin")
     );
 }
 
@@ -174,7 +184,7 @@ fn detects_wrong_digest_in_valid_archive() {
 fn rejects_other_files() {
     assert!(matches!(broken(b"hello"), SnapshotError::NotGzip));
     assert!(matches!(broken(b""), SnapshotError::NotGzip));
-    let foreign = archive(&[("readme.txt", b"x")], true);
+    let foreign = archive(&[("readme.txt", b"x")], ArchiveEnd::Closed);
     assert!(matches!(broken(&foreign), SnapshotError::OutOfOrder(_)));
     let mut longer = whole();
     longer.extend_from_slice(b"more");

@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use quorate_domain::groups::GroupTable;
-use quorate_drivers::{Applied, Driver, SnapshotTarget};
+use quorate_driver_api::{Applied, Driver, SnapshotTarget};
 use quorate_model::{Action, Class, Revision, Role, Step, Verb, capability};
+use quorate_test_base::wait;
 use quorate_test_support::{
     contract::{
+        checks,
         checks::{
-            self, DEADLINE, ExpectedCluster, apply, apply_until_accepted, observe_until, report,
-            role,
+            DEADLINE, ExpectedCluster, apply, apply_until_accepted, observe_until, report, role,
         },
         conformance::AgentUnderTest,
         groups,
@@ -18,7 +19,6 @@ use quorate_test_support::{
         Hosts, TOKEN,
         driving::{add, driver, driver_of, id, leader, settled},
     },
-    wait,
 };
 
 /// Dragonboat refuses a transfer shortly after a member started; nothing changes then. On a busy
@@ -123,7 +123,9 @@ async fn snapshot_of_program_has_all_groups() {
     let applied = program.apply(&step, &target).await;
     assert!(matches!(applied, Applied::Accepted(_)), "{applied:?}");
     let archive = std::fs::read(&target.file).unwrap();
-    let descriptions = archive.windows(10).filter(|it| *it == b"{\"group\":\"");
+    let descriptions = archive
+        .windows(10)
+        .filter(|window| *window == b"{\"group\":\"");
     assert_eq!(descriptions.count(), 12);
 }
 
@@ -175,7 +177,10 @@ async fn wait_until_reports_match(
                 status.term.map(|term| term.0) == actual["Term"].as_u64()
                     && status.last_index == actual["Last"].as_u64()
                     && status.commit_index == actual["Last"].as_u64()
-                    && status.revision.as_ref().is_some_and(|it| it.0 == ccid)
+                    && status
+                        .revision
+                        .as_ref()
+                        .is_some_and(|revision| revision.0 == ccid)
                     && listed == (host != "host-4")
             });
         if same {

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use quorate_drivers::{Applied, Driver, connect};
+use quorate_driver_api::{Applied, Driver, PollContext};
+use quorate_drivers::connect;
 use quorate_model::Action;
 use quorate_test_support::{
     contract::checks::{self, ExpectedCluster, apply, claims},
@@ -60,7 +61,7 @@ async fn check_real_cluster(version: Version) {
         assert_eq!(cluster.start_new_member("n5").await, id.0);
     })
     .await;
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     let open = lines.iter().find(|line| line.code == "authentication-off");
     assert!(open.is_some_and(|line| line.ok), "{lines:#?}");
 }

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::{Action, Note, Observation, Role};
+use quorate_test_base::wait;
 use quorate_test_support::{
     contract::{
+        checks,
         checks::{
-            self, DEADLINE, ExpectedCluster, apply_until_accepted, claims, observe_until, report,
-            role,
+            DEADLINE, ExpectedCluster, apply_until_accepted, claims, observe_until, report, role,
         },
         conformance::AgentUnderTest,
     },
@@ -16,7 +17,6 @@ use quorate_test_support::{
         Nodes, TOKEN,
         driving::{add, id, leader, other, settled, start_three_voters},
     },
-    wait,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -78,7 +78,7 @@ async fn hashicorp_raft_runs_every_verb_under_load() {
     .await;
     let receipt = apply_until_accepted(&driver, Action::Snapshot, &dir).await;
     let snapshot = receipt.snapshot.unwrap();
-    assert!(snapshot.index.is_some() && snapshot.file.is_some_and(|it| it.is_file()));
+    assert!(snapshot.index.is_some() && snapshot.file.is_some_and(|file| file.is_file()));
     let remove = Action::Remove {
         member: id(&victim),
     };
@@ -113,8 +113,9 @@ async fn reports_same_state_as_hashicorp_raft() {
         leader: leader(&observation),
     };
     observe_until(&driver, "all have applied all", 30, |observation| {
-        let applied =
-            |node: &quorate_model::NodeReport| node.says.as_ref().and_then(|it| it.applied_index);
+        let applied = |node: &quorate_model::NodeReport| {
+            node.says.as_ref().and_then(|status| status.applied_index)
+        };
         let first = applied(&observation.nodes[0]);
         observation.nodes.iter().all(|node| applied(node) == first)
     })
@@ -146,8 +147,10 @@ async fn compare_with_raft(driver: &Arc<dyn Driver>, nodes: &Nodes) -> Result<()
         let same = same
             && claims(&observation)
                 .first()
-                .is_some_and(|it| status["leader"] == *it)
-            && status["servers"].as_array().is_some_and(|it| it.len() == 4);
+                .is_some_and(|leader| status["leader"] == *leader)
+            && status["servers"]
+                .as_array()
+                .is_some_and(|servers| servers.len() == 4);
         if !same {
             return Err(format!(
                 "{member}: {status:#} is reported as {observation:#?}"

@@ -1,5 +1,6 @@
 //! Polls a healthy cluster and carries out every verb.
 
+use quorate_driver_api::PollContext;
 use quorate_drivers::connect;
 use quorate_model::{Kind, Secret};
 use quorate_test_support::{
@@ -42,7 +43,7 @@ async fn check_real_cluster(shape: Shape) {
     .await;
     let new_member = cluster.fresh_without_retry_join("n5").await;
     checks::runs_all_verbs(&driver, &new_member, dir.path()).await;
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     assert!(
         lines
             .iter()

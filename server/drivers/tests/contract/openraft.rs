@@ -36,7 +36,8 @@ async fn reports_healthy_cluster_from_any_seed() {
 async fn runs_every_verb() {
     let mut cluster = Cluster::start(3, 0).await;
     cluster.first_start(4).await.unwrap();
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let add = Action::AddLearner {
         address: address(&cluster, 4),
         member: None,

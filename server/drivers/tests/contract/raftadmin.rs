@@ -1,6 +1,6 @@
 //! One cluster, formed by the driver, goes through every verb under load, with frozen and dead members.
 
-use quorate_drivers::Applied;
+use quorate_driver_api::Applied;
 use quorate_model::{Action, MemberId, Note, Observation, Role};
 use quorate_test_support::{
     contract::checks::{self, apply, claims, observe_until, role},
@@ -22,7 +22,7 @@ fn other(observation: &Observation, but: &[&str]) -> String {
     let free =
         |id: &MemberId| !but.contains(&id.as_str()) && !claims(observation).contains(&id.as_str());
     voters
-        .find(|it| free(&it.id))
+        .find(|voter| free(&voter.id))
         .expect("another voter")
         .id
         .0
@@ -85,8 +85,7 @@ async fn reports_cluster_correctly_through_failures() {
     .await;
     drop(observation);
     let running = |observation: &Observation| {
-        let mut notes = observation.notes.iter();
-        notes.any(|note| {
+        observation.notes.iter().any(|note| {
             matches!(note, Note::RemovedStillRunning { member, .. } if member.as_str() == victim)
         })
     };

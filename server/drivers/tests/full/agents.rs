@@ -7,7 +7,8 @@ mod settings;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Action, Kind, MemberId, Secret};
 use quorate_test_support::{
     contract::checks::{apply_until_accepted, observe_until},
@@ -16,11 +17,11 @@ use quorate_test_support::{
 
 const TOKEN: &str = "a-token-for-tests";
 
-fn connection(token: &str, seeds: Vec<String>) -> Connection {
-    Connection {
+fn connection(token: &str, seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         token: Some(Secret::new(token)),
         change_timeout: Duration::from_secs(10),
-        ..Connection::new("agents", Kind::Agent, seeds)
+        ..ConnectionSettings::new("agents", Kind::Agent, seeds)
     }
 }
 
@@ -30,12 +31,15 @@ fn driver(seeds: Vec<String>) -> Arc<dyn Driver> {
 
 /// Adds a node as a learner, then promotes it.
 async fn add_voter(driver: &Arc<dyn Driver>, id: &str, address: String, dir: &Path) {
-    let member = Some(MemberId::from(id)).filter(|_| driver.kind() == Kind::Raftadmin);
+    let kind = driver.observe(Duration::from_secs(2)).await.kind;
+    let member = (kind == Kind::Raftadmin).then(|| MemberId::from(id));
     let add = Action::AddLearner { address, member };
     apply_until_accepted(driver, add, dir).await;
     observe_until(driver, "it answers as a learner", 60, |observation| {
-        let mut nodes = observation.nodes.iter();
-        nodes.any(|node| node.id.as_str() == id && node.answered())
+        observation
+            .nodes
+            .iter()
+            .any(|node| node.id.as_str() == id && node.answered())
     })
     .await;
     let promote = Action::Promote {

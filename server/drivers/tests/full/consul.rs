@@ -1,5 +1,6 @@
 //! Seed discovery with a real Consul and real openraft nodes.
 
+use quorate_driver_api::PollContext;
 use quorate_drivers::Lookups;
 use quorate_test_support::{
     consul::{
@@ -20,10 +21,8 @@ async fn real_consul_matches_recording() {
     agent
         .register("raft", "raft-2", "10.0.0.2", 8201, "other")
         .await;
-    let (reader, token_without_access) = (
-        agent.reader("raft").await,
-        agent.token_without_access().await,
-    );
+    let reader = agent.reader("raft").await;
+    let token_without_access = agent.token_without_access().await;
     for call in &CALLS {
         let token = match call.token {
             TokenKind::Reader => &reader,
@@ -56,7 +55,7 @@ async fn follows_real_consul_and_survives_its_loss() {
     })
     .await;
     assert_eq!(failing(&observation), None);
-    let lines = followed.diagnose().await;
+    let lines = followed.diagnose(&PollContext::default()).await;
     let address = format!("http://127.0.0.1:{first} ");
     assert!(lines[0].ok && lines[0].text.contains(&address), "{lines:?}");
     assert_check_names_token_problem(&consul).await;
@@ -68,7 +67,7 @@ async fn follows_real_consul_and_survives_its_loss() {
         .register("raft", "raft-2", "127.0.0.1", second, "api")
         .await;
     consul.deregister("raft-1").await;
-    let lines = followed.diagnose().await;
+    let lines = followed.diagnose(&PollContext::default()).await;
     let address = format!("returns http://127.0.0.1:{second} ");
     assert!(lines[0].ok && lines[0].text.contains(&address), "{lines:?}");
     cluster.stop(1).await;
@@ -80,7 +79,10 @@ async fn follows_real_consul_and_survives_its_loss() {
 
     // The last instance is removed. An empty response removes no known address.
     consul.deregister("raft-2").await;
-    assert_eq!(followed.diagnose().await[0].code, "consul-no-instance");
+    assert_eq!(
+        followed.diagnose(&PollContext::default()).await[0].code,
+        "consul-no-instance"
+    );
     let observation = observe_until(&followed, "the others are read on", |observation| {
         answering(observation) == rest && failing(observation).is_some()
     })
@@ -91,9 +93,15 @@ async fn follows_real_consul_and_survives_its_loss() {
     consul
         .register("raft", "raft-2", "127.0.0.1", second, "api")
         .await;
-    assert_eq!(followed.diagnose().await[0].code, "source-answers");
+    assert_eq!(
+        followed.diagnose(&PollContext::default()).await[0].code,
+        "source-answers"
+    );
     consul.kill();
-    assert_eq!(followed.diagnose().await[0].code, "connection-refused");
+    assert_eq!(
+        followed.diagnose(&PollContext::default()).await[0].code,
+        "connection-refused"
+    );
     let observation = observe_until(
         &followed,
         "the members are read without Consul",
@@ -117,7 +125,9 @@ async fn assert_check_names_token_problem(consul: &Agent) {
         (with_token(&token_without_access), "consul-no-instance"),
         (Lookups::default(), "consul-no-instance"),
     ] {
-        let lines = driver(&[&seed], lookups).diagnose().await;
+        let lines = driver(&[&seed], lookups)
+            .diagnose(&PollContext::default())
+            .await;
         assert_eq!(codes(&lines), [code], "{lines:?}");
         let reported = json!(lines).to_string();
         assert!(

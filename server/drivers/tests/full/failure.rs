@@ -5,15 +5,13 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_domain::preflight;
-use quorate_drivers::{Applied, SnapshotTarget};
+use quorate_driver_api::{Applied, SnapshotTarget};
 use quorate_model::{Action, LeaderStatus, Level, MemberId, Step, Verb, capability};
-use quorate_test_support::{
-    contract::{
-        actions::{promote, remove},
-        checks::{DEADLINE, apply, claims, observe_until, report, role},
-        console_view::view_of,
-    },
-    wait,
+use quorate_test_base::wait;
+use quorate_test_support::contract::{
+    actions::{promote, remove},
+    checks::{DEADLINE, apply, claims, observe_until, report, role},
+    console_view::view_of,
 };
 
 use crate::test_cluster::{
@@ -79,7 +77,7 @@ async fn fail_leader<S: TestCluster>(cluster: &mut S, fault: Fault) -> bool {
         TIMEOUT_SECONDS,
         |observation| {
             let leader = view_of(observation).leader;
-            let other = |it: MemberId| it.0 != old.member;
+            let other = |id: MemberId| id.0 != old.member;
             leader.status == LeaderStatus::Agreed && leader.member.is_some_and(other)
         },
     )
@@ -113,7 +111,8 @@ async fn apply_while_failing<S: TestCluster>(
     faulty: &FaultyMember,
     step: &Step,
 ) -> Applied {
-    let (driver, file) = (Arc::clone(cluster.driver()), cluster.dir().join("none"));
+    let driver = Arc::clone(cluster.driver());
+    let file = cluster.dir().join("none");
     let place = SnapshotTarget::new(file);
     if faulty.fault != Fault::Killed {
         cluster.fail(&faulty.member, faulty.fault).await;
@@ -209,15 +208,16 @@ async fn promote_and_transfer_while_voter_fails<S: TestCluster>(
     .await;
     assert_report_matches(cluster, Some(faulty)).await;
     let observation = cluster.driver().observe(DEADLINE).await;
-    let chosen =
-        capability::of(&observation.capabilities, Verb::Transfer).is_some_and(|it| it.target);
+    let chosen = capability::of(&observation.capabilities, Verb::Transfer)
+        .is_some_and(|capability| capability.target);
     transfer_leadership(cluster, chosen.then_some(new_member), faulty).await;
     assert_report_matches(cluster, Some(faulty)).await;
 }
 
 async fn demote_and_remove_failed_voter<S: TestCluster>(cluster: &mut S, faulty: &FaultyMember) {
     let id = faulty.member.as_str();
-    let (voter, learner) = ((id.to_owned(), true), (id.to_owned(), false));
+    let voter = (id.to_owned(), true);
+    let learner = (id.to_owned(), false);
     let demote = Action::Demote { member: id.into() };
     apply_until_done(cluster, faulty, &demote, |members| {
         members.contains(&learner)

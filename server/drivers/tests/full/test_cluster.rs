@@ -4,12 +4,10 @@
 use std::{path::Path, sync::Arc};
 
 use quorate_domain::lag;
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::{Action, NodeReport, Observation, Role};
-use quorate_test_support::{
-    contract::checks::{DEADLINE, claims, observe_until, report},
-    wait,
-};
+use quorate_test_base::wait;
+use quorate_test_support::contract::checks::{DEADLINE, claims, observe_until, report};
 
 /// For busy machines.
 pub const TIMEOUT_SECONDS: u64 = 120;
@@ -119,7 +117,7 @@ pub async fn settled<S: TestCluster>(cluster: &S) -> Observation {
 
 /// The leader that all healthy members name, as they report it themselves.
 pub async fn leader_except<S: TestCluster>(cluster: &S, faulty: Option<&FaultyMember>) -> String {
-    let fails = |id: &str| faulty.is_some_and(|it| it.member == id);
+    let fails = |id: &str| faulty.is_some_and(|faulty| faulty.member == id);
     wait::for_ok("a leader", TIMEOUT_SECONDS, async || {
         let observation = cluster.driver().observe(DEADLINE).await;
         let members = member_votes(&observation);
@@ -146,7 +144,8 @@ pub async fn leader_except<S: TestCluster>(cluster: &S, faulty: Option<&FaultyMe
 /// The driver reports the same members, votes, reachable nodes and leader as the members
 /// themselves.
 pub async fn assert_report_matches<S: TestCluster>(cluster: &S, faulty: Option<&FaultyMember>) {
-    let silent = |id: &str| faulty.is_some_and(|it| it.member == id && !it.can_answer());
+    let silent =
+        |id: &str| faulty.is_some_and(|faulty| faulty.member == id && !faulty.can_answer());
     wait::for_ok("the reports match", TIMEOUT_SECONDS, async || {
         let leader = leader_except(cluster, faulty).await;
         let before = members(cluster, &leader).await;
@@ -163,7 +162,8 @@ pub async fn assert_report_matches<S: TestCluster>(cluster: &S, faulty: Option<&
         };
         let first = named().await;
         let observation = cluster.driver().observe(DEADLINE).await;
-        let (second, after) = (named().await, members(cluster, &leader).await);
+        let second = named().await;
+        let after = members(cluster, &leader).await;
         let as_they_are = |node: &NodeReport| node.answered() != silent(node.id.as_str());
         let answered = observation.nodes.iter().all(as_they_are);
         if let Some(now) = after.filter(|after| Some(after) == before.as_ref())
@@ -232,7 +232,10 @@ pub fn lag_of(observation: &Observation, id: &str) -> Option<u64> {
 
 /// (id, votes), sorted by id; empty if no node reports the membership.
 pub fn member_votes(observation: &Observation) -> Vec<(String, bool)> {
-    let members = observation.membership.iter().flat_map(|it| &it.members);
+    let members = observation
+        .membership
+        .iter()
+        .flat_map(|membership| &membership.members);
     let mut rows: Vec<(String, bool)> = members
         .map(|member| (member.id.0.clone(), member.role == Role::Voter))
         .collect();

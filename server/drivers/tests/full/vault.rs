@@ -2,16 +2,18 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_drivers::{Driver, connect};
+use quorate_driver_api::{Driver, PollContext};
+use quorate_drivers::connect;
 use quorate_model::{Action, Answer, Kind, NodeReport, Note, Role, Secret};
+use quorate_test_base::tools;
 use quorate_test_support::{
     contract::{
-        checks::{self, DEADLINE, apply_until_accepted, claims, observe_until, report, role},
+        checks,
+        checks::{DEADLINE, apply_until_accepted, claims, observe_until, report, role},
         replay::connection,
         vault::{assert_is_vault, assert_members_and_leader, assert_rejects_unsupported_verbs},
     },
     openbao::{Cluster, Seal, Shape},
-    tools,
 };
 
 const VERSION: &str = "2.0.1";
@@ -27,7 +29,8 @@ async fn detects_real_vault_and_its_capabilities() {
         ..Shape::default()
     };
     let mut cluster = Cluster::start(shape).await;
-    let (driver, dir) = (connect_to_standby(&cluster), tempfile::tempdir().unwrap());
+    let driver = connect_to_standby(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let all = observe_until(
         &driver,
         "all three answer by themselves",
@@ -57,9 +60,9 @@ fn connect_to_standby(cluster: &Cluster) -> Arc<dyn Driver> {
 }
 
 async fn assert_check_passes(driver: &Arc<dyn Driver>) {
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     for code in ["other-kind", "permissions"] {
-        let found = |line: &&quorate_drivers::Diagnosis| line.ok && line.code == code;
+        let found = |line: &&quorate_driver_api::Diagnosis| line.ok && line.code == code;
         assert!(lines.iter().any(|line| found(&line)), "{code}: {lines:#?}");
     }
 }
@@ -93,9 +96,9 @@ async fn run_verbs(cluster: &Cluster, driver: &Arc<dyn Driver>, dir: &Path) {
 
     let victim = if now == "n4" { before } else { "n4".to_owned() };
     // Quorate finds a removed node in this list, which a new leader fills within seconds.
-    let is_listed = async |it: &Cluster| {
-        let (_, status) = it.get(&now, "sys/ha-status").await;
-        status.to_string().contains(&it.node(&victim).api)
+    let is_listed = async |cluster: &Cluster| {
+        let (_, status) = cluster.get(&now, "sys/ha-status").await;
+        status.to_string().contains(&cluster.node(&victim).api)
     };
     cluster.until("the leader lists it", 60, is_listed).await;
     let member = victim.as_str().into();

@@ -11,12 +11,12 @@ use quorate_domain::{
     health::{ClusterState, Memory, remember},
     view::render,
 };
-use quorate_drivers::{Depth, Driver};
+use quorate_driver_api::{Depth, Driver, PollContext};
 use quorate_model::{
-    ClusterName, ClusterView, HostCommands, Issue, IssueCode, OpenWork, Registration, Thresholds,
-    Verdict,
+    ClusterName, ClusterView, HostCommands, Issue, IssueCode, Kind, OpenWork, Registration,
+    Thresholds, Verdict,
 };
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 
 const POLL_TIMEOUT: Duration = Duration::from_millis(1_200);
 const POLL_EVERY: Duration = Duration::from_millis(500);
@@ -38,7 +38,8 @@ impl WatchedCluster {
             config_file: None,
             policy: None,
             name: ClusterName::from("real"),
-            kind: driver.kind(),
+            // Each poll sets it.
+            kind: Kind::Agent,
             tags: Vec::new(),
             zones: Default::default(),
             thresholds,
@@ -75,7 +76,11 @@ impl WatchedCluster {
             _ => Depth::Evidence,
         };
         self.polls += 1;
-        let observation = self.driver.poll(depth, POLL_TIMEOUT).await;
+        let observation = self
+            .driver
+            .poll(depth, &PollContext::default(), POLL_TIMEOUT)
+            .await;
+        self.state.registration.kind = observation.kind;
         let now = observation.taken_at;
         let memory = std::mem::take(&mut self.state.memory);
         let registration = &self.state.registration;
@@ -140,14 +145,14 @@ fn is_healthy(view: &ClusterView) -> bool {
 fn summary(view: &ClusterView) -> String {
     let issues = view.issues.iter();
     let issues: Vec<String> = issues
-        .map(|it| format!("{}: {}", it.code.as_str(), it.text))
+        .map(|issue| format!("{}: {}", issue.code.as_str(), issue.text))
         .collect();
     let members = view.members.iter();
     let members: Vec<String> = members
-        .map(|it| {
+        .map(|member| {
             format!(
                 "{} {:?} {:?} {:?}",
-                it.id, it.state, it.response, it.state_text
+                member.id, member.state, member.response, member.state_text
             )
         })
         .collect();

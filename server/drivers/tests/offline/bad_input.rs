@@ -9,19 +9,20 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_drivers::{Connection, Diagnosis, connect};
+use quorate_driver_api::{Diagnosis, PollContext};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Answer, Kind, Observation, Secret};
-use quorate_test_support::ports;
+use quorate_test_base::ports;
 use servers::{HttpServer, TlsServer};
 
 const TOKEN: &str = "s.never-to-be-seen";
 
-fn connection(seed: &str) -> Connection {
-    Connection {
+fn connection(seed: &str) -> ConnectionSettings {
+    ConnectionSettings {
         token: Some(Secret::new(TOKEN)),
         status_timeout: Duration::from_millis(700),
         change_timeout: Duration::from_secs(2),
-        ..Connection::new("bad", Kind::Openbao, vec![seed.to_owned()])
+        ..ConnectionSettings::new("bad", Kind::Openbao, vec![seed.to_owned()])
     }
 }
 
@@ -35,7 +36,7 @@ fn pem(name: &str) -> Vec<u8> {
 }
 
 /// Polls and runs the check. Both end in time and never show the token.
-async fn poll_and_check(connection: Connection) -> (Observation, Vec<Diagnosis>) {
+async fn poll_and_check(connection: ConnectionSettings) -> (Observation, Vec<Diagnosis>) {
     let driver = connect(connection).unwrap();
     let start = Instant::now();
     let observation = driver.observe(Duration::from_secs(1)).await;
@@ -45,7 +46,7 @@ async fn poll_and_check(connection: Connection) -> (Observation, Vec<Diagnosis>)
         "{:?}",
         start.elapsed()
     );
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     let text = format!("{observation:?}{lines:?}");
     assert!(!text.contains(TOKEN), "{text}");
     assert_eq!(observation.nodes.len(), 1);
@@ -126,11 +127,17 @@ async fn agent_check_names_cause() {
             "not-an-agent",
         ),
     ] {
-        let agent = Connection {
+        let agent = ConnectionSettings {
             kind: Kind::Agent,
             ..connection(&server.address)
         };
-        assert_problem(&connect(agent).unwrap().diagnose().await, code);
+        assert_problem(
+            &connect(agent)
+                .unwrap()
+                .diagnose(&PollContext::default())
+                .await,
+            code,
+        );
     }
 }
 

@@ -4,8 +4,11 @@
 mod advice;
 mod catalogue;
 
+use std::net::IpAddr;
+
 use catalogue::{Behavior, Consul};
-use quorate_drivers::{Lookups, connect, discovery::MemberAddresses};
+use quorate_driver_api::{Depth, MemberAddresses, PollContext};
+use quorate_drivers::{Lookups, connect, discovery::DnsServer};
 use quorate_model::{Note, Observation};
 use quorate_test_support::{
     consul::calls::{self, CALLS, TokenKind, UNKNOWN, shape},
@@ -74,8 +77,10 @@ async fn finds_moved_member_by_dns_name() {
     let reached_at = |port| {
         move |observation: &Observation| {
             let address = format!("http://node-1.cluster.test:{port}");
-            let mut nodes = observation.nodes.iter();
-            nodes.any(|node| node.answered() && node.asked.as_ref() == Some(&address))
+            observation
+                .nodes
+                .iter()
+                .any(|node| node.answered() && node.asked.as_ref() == Some(&address))
         }
     };
     let before = Relay::to(node).await;
@@ -127,14 +132,14 @@ async fn consul_gets_no_member_credentials() {
     assert_eq!(token, catalogue::TOKEN);
     let text = format!("{received_headers:?}");
     assert!(!text.contains(TOKEN), "a member token was sent to Consul");
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     let expected = format!("{seed} returns http://127.0.0.1:");
     assert!(
         lines[0].ok && lines[0].text.starts_with(&expected),
         "{lines:?}"
     );
     consul.set_behavior(Behavior::Fails);
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     assert_eq!(lines[0].code, "unexpected-status");
     assert!(
         lines.iter().skip(1).any(|line| line.code == "reached"),
@@ -173,7 +178,9 @@ async fn check_names_cause_per_source() {
     let seeds =
         ["_gone", "_none", "_off", "_out"].map(|name| format!("srv:{name}._tcp.cluster.test"));
     let seeds: Vec<&str> = seeds.iter().map(String::as_str).collect();
-    let lines = driver(&seeds, with_resolver(&dns)).diagnose().await;
+    let lines = driver(&seeds, with_resolver(&dns))
+        .diagnose(&PollContext::default())
+        .await;
     let expected = [
         "srv-name-unknown",
         "srv-record-missing",
@@ -184,7 +191,9 @@ async fn check_names_cause_per_source() {
 
     let consul = Consul::start("raft").await;
     let one = async |seed: String, token: &str| {
-        let lines = driver(&[&seed], with_token(token)).diagnose().await;
+        let lines = driver(&[&seed], with_token(token))
+            .diagnose(&PollContext::default())
+            .await;
         assert_eq!(lines.len(), 1, "{lines:?}");
         assert!(!format!("{lines:?}").contains(token), "{lines:?}");
         lines[0].code.clone()
@@ -214,7 +223,7 @@ async fn check_names_cause_per_source() {
         &[&format!("consul:http://{address}/raft")],
         Lookups::default(),
     );
-    let lines = dead.diagnose().await;
+    let lines = dead.diagnose(&PollContext::default()).await;
     assert_eq!(lines.len(), 1);
     assert!(!lines[0].ok && lines[0].hint.is_some(), "{lines:?}");
 }
@@ -226,14 +235,20 @@ async fn trusts_consul_by_cluster_authorities() {
     let relay = Relay::by_tls(consul.address).await;
     let seed = format!("consul:https://127.0.0.1:{}/raft", relay.port);
     let mut reached = connection(std::slice::from_ref(&seed), with_token(catalogue::TOKEN));
-    let lines = connect(reached.clone()).unwrap().diagnose().await;
+    let lines = connect(reached.clone())
+        .unwrap()
+        .diagnose(&PollContext::default())
+        .await;
     assert_eq!(codes(&lines), ["certificate-not-trusted"], "{lines:?}");
     assert!(
         consul.received_headers().is_empty(),
         "the token was sent to an unknown server"
     );
     reached.ca_pem = Some(std::fs::read(tls_file("ca.pem")).unwrap());
-    let lines = connect(reached).unwrap().diagnose().await;
+    let lines = connect(reached)
+        .unwrap()
+        .diagnose(&PollContext::default())
+        .await;
     assert_eq!(lines[0].code, "source-answers", "{lines:?}");
     assert!(lines[0].text.contains("https://127.0.0.1:1 "), "{lines:?}");
 }
@@ -263,7 +278,11 @@ async fn falls_back_to_last_known_addresses() {
         "no new address without a membership"
     );
     let kept: Vec<Url> = member_addresses.urls();
-    other.set_fallback_addresses(&kept);
+    let context = PollContext {
+        fallback: Some(kept),
+        ..PollContext::default()
+    };
+    other.poll(Depth::Complete, &context, DEADLINE).await;
     observe_until(&other, "they are found where they were", |observation| {
         answering(observation) == all
     })
@@ -294,4 +313,16 @@ async fn consul_stand_in_matches_recording() {
             call.name
         );
     }
+}
+
+#[tokio::test]
+async fn configured_dns_server_resolves_hosts() {
+    let dns = Dns::start().await;
+    dns.host_at("db.lab.test.", [10, 0, 0, 2].into());
+    let resolver = DnsServer::resolver(dns.address);
+    assert_eq!(
+        resolver.addresses_of("db.lab.test").await,
+        [IpAddr::from([10, 0, 0, 2])]
+    );
+    assert!(resolver.addresses_of("other.lab.test").await.is_empty());
 }

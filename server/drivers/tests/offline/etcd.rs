@@ -8,7 +8,8 @@ mod recovery;
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Driver, Login, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, Login, connect};
 use quorate_model::{Kind, Observation, Secret};
 use quorate_test_support::contract::{
     checks::{DEADLINE, ExpectedCluster},
@@ -25,16 +26,16 @@ const VARIABLES: &str = "GET /debug/vars";
 const RANGE: &str = "POST /v3/kv/range";
 const PASSWORD: &str = "a password nobody may see";
 
-fn open(seeds: Vec<String>) -> Connection {
-    Connection {
+fn open(seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         token: None,
         change_timeout: Duration::from_secs(20),
         ..connection(Kind::Etcd, seeds)
     }
 }
 
-fn signing_in(seeds: Vec<String>) -> Connection {
-    Connection {
+fn signing_in(seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         login: Some(Login {
             username: "root".to_owned(),
             password: Secret::new(PASSWORD),

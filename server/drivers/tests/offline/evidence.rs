@@ -61,7 +61,8 @@ pub fn lasting_view(observation: &Observation) -> ClusterView {
         tls_server_name: None,
         hosts: HostCommands::default(),
     };
-    let (mut observation, mut memory) = (observation.clone(), Memory::default());
+    let mut observation = observation.clone();
+    let mut memory = Memory::default();
     for _ in 0..30 {
         let now = observation.taken_at.plus_ms(1_000);
         observation.taken_at = now;
@@ -92,15 +93,20 @@ pub fn is_ok(observation: &Observation) -> bool {
 }
 
 pub fn names_missing_evidence(observation: &Observation) -> bool {
-    let mut notes = observation.notes.iter();
-    notes.any(|note| matches!(note, Note::EvidenceMissing { .. }))
+    observation
+        .notes
+        .iter()
+        .any(|note| matches!(note, Note::EvidenceMissing { .. }))
 }
 
 /// Expects that the cluster is not `ok`, and that exactly one issue quotes `words`.
 pub fn assert_quoted(observation: &Observation, words: &str) {
     let view = lasting_view(observation);
     assert_ne!(view.verdict, Verdict::Ok, "{observation:#?}");
-    let quoting = view.issues.iter().filter(|it| it.text.contains(words));
-    let codes: Vec<&str> = quoting.map(|it| it.code.as_str()).collect();
+    let quoting = view
+        .issues
+        .iter()
+        .filter(|issue| issue.text.contains(words));
+    let codes: Vec<&str> = quoting.map(|issue| issue.code.as_str()).collect();
     assert_eq!(codes, ["backend-error"], "{:#?}", view.issues);
 }

@@ -4,7 +4,6 @@
 
 mod agent;
 mod bad_input;
-mod credential_guide;
 mod discovery;
 mod etcd;
 mod evidence;

@@ -10,7 +10,8 @@ mod token_end;
 
 use std::sync::Arc;
 
-use quorate_drivers::{Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::connect;
 use quorate_model::Kind;
 use quorate_test_support::contract::replay::{RecordedResponses, Replay, connection};
 

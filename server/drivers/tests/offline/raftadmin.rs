@@ -6,7 +6,8 @@ mod recorded;
 
 use std::sync::Arc;
 
-use quorate_drivers::{Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::connect;
 use quorate_model::MemberId;
 use quorate_test_support::contract::raftadmin::connection_for_busy_machine;
 

@@ -2,13 +2,14 @@
 
 use axum::{Router, http::StatusCode};
 use quorate_drivers::{
-    http::HttpError,
+    http::RequestError,
     recognition::{NodeObstacle, RecognitionFailure, RecognizedBackend, Transport, recognize},
 };
 use quorate_model::Kind;
+use quorate_test_base::ports;
 use quorate_test_support::{
     contract::replay::{Replay, recording},
-    openraft, openziti, ports,
+    openraft, openziti,
     raftadmin::stand_in::RecordedCluster,
 };
 use tokio::net::TcpListener;
@@ -160,7 +161,7 @@ async fn explains_wrong_scheme_and_port() {
 
     let cluster_port = format!("https://127.0.0.1:{}", port + 1);
     match at(&cluster_port).await {
-        Err(RecognitionFailure::Http(why)) => assert_eq!(why, HttpError::Refused),
+        Err(RecognitionFailure::Http(why)) => assert_eq!(why, RequestError::Refused),
         other => panic!("{other:?}"),
     }
     let closing = TcpListener::bind(("127.0.0.1", port + 1)).await.unwrap();

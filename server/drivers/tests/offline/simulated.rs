@@ -1,6 +1,6 @@
 //! The contract on the simulated cluster.
 
-use quorate_simulated::Cluster;
+use quorate_simulated::SimulatedCluster;
 use quorate_test_support::contract::{
     checks::{self, ExpectedCluster},
     replay,
@@ -8,7 +8,7 @@ use quorate_test_support::contract::{
 
 #[tokio::test]
 async fn simulated_cluster_keeps_contract() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     let driver = cluster.driver();
     let dir = tempfile::tempdir().unwrap();
     checks::assert_reports_healthy_cluster(&driver, &ExpectedCluster::of_four("n1")).await;
@@ -26,6 +26,6 @@ async fn simulated_cluster_keeps_contract() {
 #[tokio::test]
 async fn simulated_cluster_starts_healthy() {
     let connection = replay::connection(quorate_model::Kind::Simulated, Vec::new());
-    let driver = quorate_simulated::connect(&connection);
+    let driver = quorate_simulated::connect(&connection.seeds, connection.status_timeout);
     checks::assert_reports_healthy_cluster(&driver, &ExpectedCluster::of_four("n1")).await;
 }

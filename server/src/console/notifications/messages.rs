@@ -22,9 +22,9 @@ pub struct Links(pub BasePath);
 
 impl Links {
     /// The page with the issue, and the text of a link to it.
-    fn page_of(&self, issue: &NotifiedIssue) -> (String, String) {
-        let (path, name) = match &issue.cluster {
-            _ if issue.issue.code == IssueCode::ApprovalNeeded => {
+    fn page_of(&self, notified: &NotifiedIssue) -> (String, String) {
+        let (path, name) = match &notified.cluster {
+            _ if notified.issue.code == IssueCode::ApprovalNeeded => {
                 ("/changes".to_owned(), words::CHANGES)
             }
             Some(name) => (
@@ -37,8 +37,8 @@ impl Links {
     }
 }
 
-fn place(issue: &NotifiedIssue) -> &str {
-    let cluster = issue.cluster.as_ref();
+fn place(notified: &NotifiedIssue) -> &str {
+    let cluster = notified.cluster.as_ref();
     cluster.map_or(issues::QUORATE_ITSELF, |name| name.as_str())
 }
 
@@ -86,10 +86,11 @@ pub fn test_slack() -> Value {
     json!({ "text": notifications::TEST })
 }
 
-fn slack_issue(issue: &NotifiedIssue, links: &Links) -> String {
-    let (issue, place) = (&issue.issue, place(issue));
-    if issue.ended_at.is_some() {
-        let ended = if issue.is_resolved {
+fn slack_issue(notified: &NotifiedIssue, links: &Links) -> String {
+    let issue = &notified.issue;
+    let place = place(notified);
+    if notified.ended_at.is_some() {
+        let ended = if notified.is_resolved {
             notifications::ended(place, &issue.text)
         } else {
             notifications::unmonitored(place, &issue.text)
@@ -102,7 +103,7 @@ fn slack_issue(issue: &NotifiedIssue, links: &Links) -> String {
         lines.push(chat_text::line(&notifications::next_step(&step.text)));
         lines.extend(step.command.as_deref().and_then(chat_text::code_block));
     }
-    let (url, label) = links.page_of(issue);
+    let (url, label) = links.page_of(notified);
     lines.push(format!("<{url}|{}>", chat_text::escaped(&label)));
     lines.join("\n")
 }
@@ -110,25 +111,25 @@ fn slack_issue(issue: &NotifiedIssue, links: &Links) -> String {
 /// All issues that exist, as Alertmanager expects it, and those that have ended.
 pub fn alertmanager(notification: &Notification, links: &Links) -> Value {
     let Notification { issues, open, .. } = notification;
-    let is_listed = |issue: &&NotifiedIssue| issues.iter().all(|it| it.id != issue.id);
+    let is_listed = |issue: &&NotifiedIssue| issues.iter().all(|other| other.id != issue.id);
     let all = issues.iter().chain(open.iter().filter(is_listed));
     all.map(|issue| alert(issue, notification.sent_at, links))
         .collect()
 }
 
-fn alert(issue: &NotifiedIssue, sent_at: Timestamp, links: &Links) -> Value {
-    let issue = &issue.issue;
+fn alert(notified: &NotifiedIssue, sent_at: Timestamp, links: &Links) -> Value {
+    let issue = &notified.issue;
     let mut labels = json!({
         "alertname": issue.code,
         "job": "quorate",
         "severity": issue.severity.as_str(),
     });
-    if let Some(cluster) = &issue.cluster {
+    if let Some(cluster) = &notified.cluster {
         labels["cluster"] = json!(cluster);
     }
     // Several destinations can fail, and several requests can wait, with the same labels.
-    if issue.cluster.is_none() || issue.code == IssueCode::ApprovalNeeded {
-        labels["issue"] = json!(issue.id);
+    if notified.cluster.is_none() || issue.code == IssueCode::ApprovalNeeded {
+        labels["issue"] = json!(notified.id);
     }
     if let Some(member) = &issue.member {
         labels["member"] = json!(member);
@@ -141,10 +142,10 @@ fn alert(issue: &NotifiedIssue, sent_at: Timestamp, links: &Links) -> Value {
         },
         "startsAt": issue.since,
         // Alertmanager rejects an end before the start, which a changed clock could cause.
-        "endsAt": issue
+        "endsAt": notified
             .ended_at
             .map_or(sent_at.plus_ms(ALERT_LIFE_MS), |ended_at| ended_at.max(issue.since)),
-        "generatorURL": links.page_of(issue).0,
+        "generatorURL": links.page_of(notified).0,
     })
 }
 
@@ -171,7 +172,7 @@ mod tests {
 
     fn notification() -> Notification {
         let since = Timestamp::parse("2026-11-21T14:02:52.000Z").unwrap();
-        let issue = |id: &str, cluster: &str, issue| NotifiedIssue {
+        let notified = |id: &str, cluster: &str, issue| NotifiedIssue {
             id: id.to_owned(),
             cluster: Some(cluster.into()),
             issue,
@@ -187,19 +188,19 @@ mod tests {
         let leader = Statement::new("No leader. Writes fail.", Vec::new());
         let started = issue(IssueCode::MemberUnreachable, unreachable);
         let ended = issue(IssueCode::NoLeader, leader);
-        let known = issue("1", "keys", ended.clone());
+        let known = notified("1", "keys", ended.clone());
         Notification {
             sent_at: since.plus_ms(4_000),
             issues: vec![
-                issue("2", "vault-eu", started),
+                notified("2", "vault-eu", started),
                 NotifiedIssue {
                     ended_at: Some(since.plus_ms(1_000)),
                     is_resolved: true,
-                    ..issue("3", "vault-eu", ended.clone())
+                    ..notified("3", "vault-eu", ended.clone())
                 },
                 NotifiedIssue {
                     ended_at: Some(since.plus_ms(1_000)),
-                    ..issue("4", "removed", ended)
+                    ..notified("4", "removed", ended)
                 },
             ],
             missed: 2,
@@ -212,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn chat_message_has_cluster_problem_next_step_and_link() {
+    fn chat_message_has_cluster_issue_next_step_and_link() {
         let text = slack(&notification(), &links());
         assert_eq!(
             text["text"].as_str().unwrap(),
@@ -240,7 +241,8 @@ mod tests {
     fn alerts_include_open_issues_and_end_with_them() {
         let alerts = alertmanager(&notification(), &links());
         let summary = |alert: &Value| {
-            let (labels, end) = (&alert["labels"], &alert["endsAt"]);
+            let labels = &alert["labels"];
+            let end = &alert["endsAt"];
             format!("{} {} {end}", labels["alertname"], labels["cluster"]).replace('"', "")
         };
         let alerts: Vec<String> = alerts.as_array().unwrap().iter().map(summary).collect();

@@ -5,10 +5,10 @@ use quorate_model::{Kind, Role};
 use super::*;
 
 fn book(preference: Preference, pattern: Option<&str>, seeds: &[&str]) -> AddressBook {
-    let connection = Connection {
+    let connection = ConnectionSettings {
         api_address_pattern: pattern.map(str::to_owned),
         change_timeout: std::time::Duration::from_secs(1),
-        ..Connection::new(
+        ..ConnectionSettings::new(
             "tested",
             Kind::Etcd,
             seeds.iter().map(|seed| (*seed).to_owned()).collect(),
@@ -117,7 +117,8 @@ fn never_uses_raft_address_as_api_address() {
 
 #[test]
 fn finds_moved_member_where_it_answers() {
-    let (first, second) = (url("https://10.0.0.1:1280"), url("https://10.0.0.2:1280"));
+    let first = url("https://10.0.0.1:1280");
+    let second = url("https://10.0.0.2:1280");
     let mut address_book = book(Preference::Reported, None, &[]);
     address_book.learn_confirmed(&[("c1".into(), first.clone())]);
     address_book.learn_confirmed(&[("c2".into(), first.clone())]);

@@ -46,7 +46,10 @@ pub(super) struct Credentials {
 impl Credentials {
     pub fn body(&self) -> Value {
         let role = self.role.iter().map(|(key, role)| (*key, role.as_str()));
-        let secrets = self.secrets.iter().map(|(key, it)| (*key, it.reveal()));
+        let secrets = self
+            .secrets
+            .iter()
+            .map(|(key, secret)| (*key, secret.reveal()));
         role.chain(secrets).collect()
     }
 
@@ -57,10 +60,11 @@ impl Credentials {
 
     /// Some versions quote a rejected value in their error.
     pub fn redact(&self, text: &str) -> String {
-        let secrets = self.secrets.iter();
-        secrets.fold(text.to_owned(), |text, (_, secret)| {
-            text.replace(secret.reveal(), "***")
-        })
+        self.secrets
+            .iter()
+            .fold(text.to_owned(), |text, (_, secret)| {
+                text.replace(secret.reveal(), "***")
+            })
     }
 }
 

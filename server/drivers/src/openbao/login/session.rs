@@ -16,13 +16,9 @@ use super::{
     state::{Lease, LoginState, Need},
 };
 use crate::{
-    http::{Client, HttpError, Reply},
-    openbao::{
-        probe::{TOKEN, api_url},
-        rejection::is_invalid_token,
-        replies::{health_of, read_json},
-        unexpected::is_unexpected,
-    },
+    ConnectionSettings,
+    http::{Client, Reply, RequestError},
+    openbao::replies::{TOKEN, api_url, health_of, is_invalid_token, is_unexpected, read_json},
 };
 
 /// Includes the time in which the cluster asks Kubernetes or fetches the keys of an issuer.
@@ -141,7 +137,8 @@ impl Session {
     }
 
     async fn renew(&self, node: &Url) {
-        let (token, sent) = (self.state().token(), Instant::now());
+        let token = self.state().token();
+        let sent = Instant::now();
         let url = api_url(node, "auth/token/renew-self");
         let call = self.client.read_post(&url, &json!({}));
         let call = call.secret_header(TOKEN, token.as_ref());
@@ -186,7 +183,8 @@ impl Session {
             }
             Err(why) => why,
         };
-        let (mut state, now) = (self.state(), Instant::now());
+        let mut state = self.state();
+        let now = Instant::now();
         // A standby may only have waited for a leader that is gone.
         if !is_active && is_unavailable(&why) {
             tracing::debug!(cluster = %self.cluster, %why, "no active node takes the login");
@@ -216,7 +214,7 @@ impl Session {
         &self,
         node: &Url,
         credentials: &Credentials,
-    ) -> Result<Auth, HttpError> {
+    ) -> Result<Auth, RequestError> {
         let url = api_url(node, &format!("auth/{}/login", self.login.mount));
         let call = self.client.read_post(&url, &credentials.body());
         let mut reply = call.within(WRITE_TIMEOUT).send().await?;
@@ -227,7 +225,7 @@ impl Session {
         let auth = read_json::<AuthResponse>(&reply)?.auth;
         if auth.client_token.is_empty() {
             let why = "it has no token, as if the login required a second factor";
-            return Err(HttpError::Shape(why.to_owned()));
+            return Err(RequestError::Shape(why.to_owned()));
         }
         Ok(auth)
     }
@@ -235,22 +233,53 @@ impl Session {
 
 /// Whether an election, a seal, an audit device or the network explains the error. Each of them has its
 /// own issue.
-fn is_unavailable(why: &HttpError) -> bool {
+fn is_unavailable(why: &RequestError) -> bool {
     match why {
-        HttpError::Status { status, .. } => *status >= 500 && !is_unexpected(why),
-        HttpError::Denied { .. } | HttpError::Shape(_) | HttpError::NotJson => false,
+        RequestError::Status { status, .. } => *status >= 500 && !is_unexpected(why),
+        RequestError::Denied { .. } | RequestError::Shape(_) | RequestError::NotJson => false,
         _ => true,
     }
 }
 
-const fn is_rejection(why: &HttpError) -> bool {
+const fn is_rejection(why: &RequestError) -> bool {
     matches!(
         why,
-        HttpError::Denied { .. }
-            | HttpError::Shape(_)
-            | HttpError::Status {
+        RequestError::Denied { .. }
+            | RequestError::Shape(_)
+            | RequestError::Status {
                 status: 400 | 404 | 405,
                 ..
             }
     )
+}
+
+pub(in crate::openbao) enum TokenSource {
+    File(Option<Secret>),
+    Login(Arc<Session>),
+}
+
+impl TokenSource {
+    pub fn new(connection: &ConnectionSettings, client: &Client) -> Self {
+        match connection.token_login.clone() {
+            Some(login) => {
+                let session = Session::new(login, connection.name.clone(), client.clone());
+                Self::Login(Arc::new(session))
+            }
+            None => Self::File(connection.token.clone()),
+        }
+    }
+
+    pub fn current(&self) -> Option<Secret> {
+        match self {
+            Self::File(token) => token.clone(),
+            Self::Login(session) => session.state().token(),
+        }
+    }
+
+    pub const fn session(&self) -> Option<&Arc<Session>> {
+        match self {
+            Self::File(_) => None,
+            Self::Login(session) => Some(session),
+        }
+    }
 }

@@ -103,7 +103,8 @@ impl LoginState {
     }
 
     pub fn has_valid_token(&self, now: Instant) -> bool {
-        let is_valid = |it: &HeldToken| !it.is_rejected && it.expires.is_none_or(|at| now < at);
+        let is_valid =
+            |token: &HeldToken| !token.is_rejected && token.expires.is_none_or(|at| now < at);
         self.token.as_ref().is_some_and(is_valid)
     }
 
@@ -170,7 +171,8 @@ impl LoginState {
 
     /// A rate limit or a fault that may pass. Near the end of the token, a login is the better chance.
     pub fn record_renewal_error(&mut self, now: Instant) {
-        let has_time = |it: &HeldToken| it.expires.is_none_or(|at| now + it.lifetime / 4 < at);
+        let has_time =
+            |token: &HeldToken| token.expires.is_none_or(|at| now + token.lifetime / 4 < at);
         if self.token.as_ref().is_some_and(has_time) {
             self.pause(now + SHORTEST_PAUSE, None)
         } else {

@@ -11,9 +11,10 @@ use std::{
     time::Duration,
 };
 
-use quorate_drivers::Connection;
+use quorate_drivers::ConnectionSettings;
 use quorate_model::{Kind, Secret};
-use quorate_test_support::{dns::Dns, tools};
+use quorate_test_base::tools;
+use quorate_test_support::dns::Dns;
 use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use tempfile::TempDir;
 
@@ -81,13 +82,13 @@ impl NamedNodes {
         format!("https://{}:{}", host(name), PORT + 1)
     }
 
-    pub fn connection(&self) -> Connection {
+    pub fn connection(&self) -> ConnectionSettings {
         let seeds = NAMES.map(Self::origin).to_vec();
-        let mut connection = Connection {
+        let mut connection = ConnectionSettings {
             token: Some(Secret::new(TOKEN)),
             ca_pem: Some(self.authority.clone().into_bytes()),
             change_timeout: Duration::from_secs(10),
-            ..Connection::new("named", Kind::Agent, seeds)
+            ..ConnectionSettings::new("named", Kind::Agent, seeds)
         };
         connection.lookups.resolver = Some(self.dns.address);
         connection
@@ -112,15 +113,15 @@ impl NamedNodes {
         self.run(name);
     }
 
-    /// Sets whether Quorate finds this node. The other nodes always do.
-    pub fn set_reachable(&self, name: &str, reachable: bool) {
-        let address = if reachable {
-            self.addresses[name]
-        } else {
-            // Nothing listens there.
-            Ipv4Addr::new(127, 99, 99, 99)
-        };
-        self.dns.host_at(&format!("{}.", host(name)), address);
+    /// Points the name of a node to an address where nothing listens.
+    pub fn make_unreachable(&self, name: &str) {
+        self.dns
+            .host_at(&format!("{}.", host(name)), Ipv4Addr::new(127, 99, 99, 99));
+    }
+
+    pub fn make_reachable(&self, name: &str) {
+        self.dns
+            .host_at(&format!("{}.", host(name)), self.addresses[name]);
     }
 
     /// A client certificate and its key.
@@ -135,7 +136,11 @@ impl NamedNodes {
     /// Gives a node an address that it did not have before.
     fn assign_address(&mut self, name: &'static str) {
         let pid = std::process::id().to_be_bytes();
-        let last = self.addresses.values().map(|it| it.octets()[3]).max();
+        let last = self
+            .addresses
+            .values()
+            .map(|address| address.octets()[3])
+            .max();
         let address = Ipv4Addr::new(127, 100 + pid[2] % 100, pid[3], last.unwrap_or(0) + 1);
         self.addresses.insert(name, address);
         self.dns.host_at(&format!("{}.", host(name)), address);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use quorate_drivers::{Connection, connect};
+use quorate_driver_api::PollContext;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{ClusterView, IssueCode};
 
 use super::{
@@ -27,7 +28,7 @@ async fn named_nodes(certificate_lifetime: Duration) -> NamedNodes {
 async fn setting_agents_with_tls_at_changing_addresses() {
     let mut nodes = named_nodes(365 * DAY).await;
     let driver = connect(nodes.connection()).unwrap();
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     assert!(lines.iter().all(|line| line.ok), "{lines:#?}");
     let mut watched = WatchedCluster::new(driver);
     watched.assert_no_issues().await;
@@ -57,7 +58,7 @@ async fn cause_certificates_of_agents_expire() {
     // Without earlier connections, only the certificates are known.
     let client = connect(nodes.connection()).unwrap();
     let view = WatchedCluster::new(client).poll().await;
-    let codes: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+    let codes: Vec<IssueCode> = view.issues.iter().map(|issue| issue.code).collect();
     assert_eq!(codes, [code], "{:#?}", view.issues);
 
     assert!(
@@ -73,7 +74,7 @@ async fn cause_certificates_of_agents_expire() {
 async fn cause_client_certificate_ends_soon() {
     let nodes = named_nodes(365 * DAY).await;
     let with_lifetime = |lifetime| {
-        connect(Connection {
+        connect(ConnectionSettings {
             client_pem: Some(nodes.client_certificate(lifetime)),
             ..nodes.connection()
         })
@@ -98,7 +99,7 @@ async fn cause_client_certificate_ends_soon() {
 #[tokio::test(flavor = "multi_thread")]
 async fn cause_only_quorate_cannot_reach_one_agent() {
     let nodes = named_nodes(365 * DAY).await;
-    nodes.set_reachable("c", false);
+    nodes.make_unreachable("c");
     let mut watched = WatchedCluster::new(connect(nodes.connection()).unwrap());
     let has_contact = |view: &ClusterView| {
         let first = view.issues.first();
@@ -109,7 +110,7 @@ async fn cause_only_quorate_cannot_reach_one_agent() {
         .await;
     let step = view.issues[0].next_steps[0].text.as_str();
     assert!(step.contains("https://c.quorate.test:27001"), "{step}");
-    nodes.set_reachable("c", true);
+    nodes.make_reachable("c");
     watched.assert_no_issues().await;
 }
 

@@ -6,10 +6,12 @@ use std::{
 };
 
 use quorate_domain::groups::with_groups;
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Class, ClusterView, IssueCode, Kind, Verdict};
+use quorate_test_base::wait;
 use quorate_test_support::{
-    dragonboat::Hosts, load_balancer::LoadBalancer, openraft::Cluster, raftadmin, wait,
+    dragonboat::Hosts, load_balancer::LoadBalancer, openraft::Cluster, raftadmin,
 };
 
 use super::{add_voter, driver, hashicorp_raft};
@@ -41,11 +43,7 @@ async fn setting_dragonboat_by_default() {
 async fn card(watched: &mut WatchedCluster, driver: &Arc<dyn Driver>) -> ClusterView {
     let mut view = watched.poll().await;
     if let Some(groups) = driver.groups() {
-        with_groups(
-            &mut view,
-            &groups.read().unwrap(),
-            quorate_drivers::clock::now(),
-        );
+        with_groups(&mut view, &groups.read().unwrap(), quorate_clock::now());
     }
     view
 }
@@ -55,7 +53,8 @@ async fn assert_sound_card(driver: Arc<dyn Driver>) {
     let mut watched = WatchedCluster::new(Arc::clone(&driver));
     let is_sound = |view: &ClusterView| {
         let groups = view.groups.as_ref();
-        let sound = groups.is_some_and(|it| it.classes[&Class::Ok] == 60 && it.hosts.len() == 3);
+        let sound = groups
+            .is_some_and(|groups| groups.classes[&Class::Ok] == 60 && groups.hosts.len() == 3);
         sound && view.verdict == Verdict::Ok && view.issues.is_empty()
     };
     let limit = wait::seconds(90).every_ms(100);
@@ -102,7 +101,7 @@ async fn setting_many_groups_behind_a_load_balancer() {
 }
 
 fn raftadmin_driver(seeds: Vec<String>) -> Arc<dyn Driver> {
-    connect(Connection::new("raftadmin", Kind::Raftadmin, seeds)).unwrap()
+    connect(ConnectionSettings::new("raftadmin", Kind::Raftadmin, seeds)).unwrap()
 }
 
 /// hashicorp/raft with raftadmin, with the voters a, b and c.
@@ -120,7 +119,7 @@ async fn start_raftadmin() -> raftadmin::Nodes {
 async fn assert_sound_raftadmin(seeds: Vec<String>) {
     let mut watched = WatchedCluster::new(raftadmin_driver(seeds));
     let is_sound = |view: &ClusterView| {
-        let codes: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+        let codes: Vec<IssueCode> = view.issues.iter().map(|issue| issue.code).collect();
         codes == [IssueCode::NoAuthentication] && view.quorum.participating == 3
     };
     watched

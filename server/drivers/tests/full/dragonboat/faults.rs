@@ -23,11 +23,13 @@ fn follower(observation: &Observation) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn dragonboat_survives_failed_members() {
     let hosts = Hosts::start(3);
-    let (driver, dir) = (driver(&hosts, "host-1"), hosts.dir.path());
+    let driver = driver(&hosts, "host-1");
+    let dir = hosts.dir.path();
     settled(&driver).await;
     add(&driver, &hosts).await;
     let observation = settled(&driver).await;
-    let (first, victim) = (leader(&observation), follower(&observation));
+    let first = leader(&observation);
+    let victim = follower(&observation);
     let mut names = ["host-1", "host-2", "host-3"].into_iter();
     let spare = names
         .find(|name| *name != first && *name != victim)
@@ -161,7 +163,8 @@ async fn accident_29_dragonboat_rejects_transfer_to_dead_voter() {
     let hosts = Hosts::start(1);
     let driver = driver(&hosts, "host-1");
     let observation = settled(&driver).await;
-    let (first, victim) = (leader(&observation), follower(&observation));
+    let first = leader(&observation);
+    let victim = follower(&observation);
     hosts.signal(&victim, Signal::KILL);
     let transfer = Action::Transfer {
         member: Some(id(&victim)),

@@ -7,7 +7,7 @@ use quorate_model::{Action, Class, HostState, MemberId};
 use quorate_test_support::{
     contract::{
         checks::apply_until_accepted,
-        groups::{TIMEOUT, connect_program, fleet, groups_view, observe_until},
+        groups::{TIMEOUT, connect_program, group_table, groups_view, observe_until},
     },
     dragonboat::{
         Hosts,
@@ -24,8 +24,8 @@ async fn finds_200_groups_by_one_address() {
         fleet.count(Class::Ok) == 200 && fleet.hosts().count() == 3
     })
     .await;
-    let view = groups_view(&fleet(&driver));
-    let leads: Vec<u32> = view.hosts.iter().map(|it| it.leads.unwrap()).collect();
+    let view = groups_view(&group_table(&driver));
+    let leads: Vec<u32> = view.hosts.iter().map(|host| host.leads.unwrap()).collect();
     assert_eq!(leads.iter().sum::<u32>(), 200, "{view:#?}");
     for host in &view.hosts {
         assert_eq!((host.votes, host.learns), (Some(200), Some(0)), "{view:#?}");
@@ -39,10 +39,10 @@ async fn finds_200_groups_by_one_address() {
             let actual = hosts
                 .switch("host-1", &format!("truth?shard={shard}"))
                 .await;
-            let fleet = fleet(&driver);
+            let fleet = group_table(&driver);
             let row = fleet.read().unwrap().row(group).cloned().unwrap();
-            let leader = row.leader.as_ref().map(|it| it.as_str().to_owned());
-            let replica = leader.and_then(|it| it.strip_prefix("host-")?.parse::<u64>().ok());
+            let leader = row.leader.as_ref().map(|leader| leader.as_str().to_owned());
+            let replica = leader.and_then(|name| name.strip_prefix("host-")?.parse::<u64>().ok());
             if replica == actual["Leader"].as_u64() && row.term == actual["Term"].as_u64() {
                 break;
             }
@@ -63,7 +63,7 @@ async fn finds_200_groups_by_one_address() {
         fleet.count(Class::ReducedTolerance) + fleet.count(Class::NoLeader) == 200
     })
     .await;
-    let view = groups_view(&fleet(&driver));
+    let view = groups_view(&group_table(&driver));
     assert_eq!(view.hosts[2].state, HostState::Unreachable);
     assert_eq!((view.hosts[2].groups, view.hosts[2].leads), (200, None));
 }
@@ -107,7 +107,7 @@ async fn e10_follows_host_that_joins_a_group() {
     let own_page = settled(&group).await;
     assert_eq!(own_page.membership.unwrap().members.len(), 4);
     assert!(own_page.nodes.iter().all(|node| node.answered()));
-    let view = groups_view(&fleet(&driver));
+    let view = groups_view(&group_table(&driver));
     let new = view.hosts.iter().find(|host| host.id.as_str() == "host-4");
     assert_eq!(
         new.map(|host| (host.state, host.groups)),

@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use quorate_drivers::{Applied, Connection, Diagnosis, Driver, Login, connect};
+use quorate_driver_api::{Applied, Diagnosis, Driver, PollContext};
+use quorate_drivers::{ConnectionSettings, Login, connect};
 use quorate_model::{Action, ClusterView, Note, Secret, Severity};
 use quorate_test_support::{
     contract::{
@@ -20,9 +21,9 @@ use crate::watched_cluster::WatchedCluster;
 const ROOT: &str = "a password of root";
 const OP: &str = "a password of op";
 
-fn signing_in(cluster: &Cluster, name: &str, password: &str) -> Connection {
+fn signing_in(cluster: &Cluster, name: &str, password: &str) -> ConnectionSettings {
     let seeds = ["n1", "n2"].map(|node| cluster.node(node).client.clone());
-    Connection {
+    ConnectionSettings {
         login: Some(Login {
             username: name.to_owned(),
             password: Secret::new(password),
@@ -31,8 +32,11 @@ fn signing_in(cluster: &Cluster, name: &str, password: &str) -> Connection {
     }
 }
 
-async fn check(connection: Connection) -> Vec<Diagnosis> {
-    let lines = connect(connection).unwrap().diagnose().await;
+async fn check(connection: ConnectionSettings) -> Vec<Diagnosis> {
+    let lines = connect(connection)
+        .unwrap()
+        .diagnose(&PollContext::default())
+        .await;
     let text = format!("{lines:?}");
     assert!(!text.contains(ROOT) && !text.contains(OP), "{text}");
     lines
@@ -83,7 +87,7 @@ async fn passwords(version: Version) {
     let mut cluster = etcd::start(shape).await;
     cluster.enable_authentication(ROOT, OP).await;
     let seeds = vec![cluster.node("n2").client.clone()];
-    let garbage = Connection {
+    let garbage = ConnectionSettings {
         token: Some(Secret::new("garbage")),
         ..connection(seeds.clone())
     };
@@ -95,8 +99,9 @@ async fn passwords(version: Version) {
     ] {
         let mut watched = WatchedCluster::new(connect(wrong).unwrap());
         let names_it = |view: &ClusterView| {
-            let mut issues = view.issues.iter();
-            issues.any(|it| it.severity > Severity::Info && it.text.contains(cause))
+            view.issues
+                .iter()
+                .any(|issue| issue.severity > Severity::Info && issue.text.contains(cause))
         };
         let view = watched.until(cause, 20, names_it).await;
         assert!(!format!("{view:?}").contains(OP));
@@ -207,10 +212,8 @@ pub fn signed(usages: &[ExtendedKeyUsagePurpose], host: &str) -> Signed {
 #[tokio::test]
 async fn uses_certificates_and_names_wrong_ones() {
     use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
-    let (files, pair) = (
-        tempfile::tempdir().unwrap(),
-        signed(&[ServerAuth, ClientAuth], "127.0.0.1"),
-    );
+    let files = tempfile::tempdir().unwrap();
+    let pair = signed(&[ServerAuth, ClientAuth], "127.0.0.1");
     let put = |name: &str, text: &str| {
         let path = files.path().join(name);
         std::fs::write(&path, text).unwrap();
@@ -233,11 +236,11 @@ async fn uses_certificates_and_names_wrong_ones() {
         ..Shape::default()
     };
     let cluster = etcd::start(shape).await;
-    let trusting = Connection {
+    let trusting = ConnectionSettings {
         ca_pem: Some(pair.authority.clone().into_bytes()),
         ..connection(vec![cluster.node("n1").client.clone()])
     };
-    let valid = Connection {
+    let valid = ConnectionSettings {
         client_pem: Some(Secret::new(format!("{}\n{}", pair.certificate, pair.key))),
         ..trusting.clone()
     };
@@ -245,13 +248,13 @@ async fn uses_certificates_and_names_wrong_ones() {
     assert!(lines.iter().all(|line| line.ok), "{lines:#?}");
     assert!(lines.iter().any(|line| line.code == "client-certificate"));
     assert_only(&check(trusting).await, "tls-failed");
-    let without_authority = Connection {
+    let without_authority = ConnectionSettings {
         ca_pem: None,
         ..valid.clone()
     };
     assert_only(&check(without_authority).await, "certificate-not-trusted");
     let other = signed(&[ServerAuth, ClientAuth], "127.0.0.1");
-    let unknown = Connection {
+    let unknown = ConnectionSettings {
         client_pem: Some(Secret::new(format!("{}\n{}", other.certificate, other.key))),
         ..valid
     };

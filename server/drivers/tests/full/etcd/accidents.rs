@@ -4,7 +4,8 @@
 use std::time::{Duration, Instant};
 
 use quorate_domain::lag;
-use quorate_drivers::{Applied, Connection, Driver, SnapshotTarget, connect};
+use quorate_driver_api::{Applied, Driver, SnapshotTarget};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{
     Action, Answer, Kind, LagSource, MemberState, NodeReport, Observation, ReasonCode, Role, Step,
 };
@@ -29,7 +30,7 @@ async fn apply_without_rules(
     action: Action,
 ) -> (Applied, Duration) {
     let seeds = vec![cluster.node(leader).client.clone()];
-    let driver = connect(Connection {
+    let driver = connect(ConnectionSettings {
         change_timeout: Duration::from_secs(2),
         ..connection(seeds)
     })
@@ -53,7 +54,8 @@ async fn add_learner_while_member_is_frozen(version: Version) {
         ..Shape::default()
     };
     let mut cluster = etcd::start(shape).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     driver.observe(DEADLINE).await;
     let follower = cluster.follower().await;
     let frozen = cluster.id(&follower);
@@ -163,8 +165,8 @@ async fn accident_03_rejects_transfer_to_dead_member() {
     assert!(!matches!(outcome, Applied::Accepted(_)), "{outcome:?}");
     assert!(took < Duration::from_secs(6), "{took:?}");
     cluster
-        .until("writes go on", 60, async |it| {
-            it.put(&leader, "after", 10).await.0 == 200
+        .until("writes go on", 60, async |cluster| {
+            cluster.put(&leader, "after", 10).await.0 == 200
         })
         .await;
 }
@@ -176,10 +178,11 @@ async fn accident_04_rejects_promotion_of_lagging_learner() {
         ..Shape::default()
     };
     let cluster = etcd::start(shape).await;
-    let (driver, n4) = (driver(&cluster), cluster.id("n4"));
+    let driver = driver(&cluster);
+    let n4 = cluster.id("n4");
     let leader = cluster.settled_leader().await;
-    let index = async |it: &Cluster, name: &str| {
-        let response = it.status(name).await.unwrap_or_default();
+    let index = async |cluster: &Cluster, name: &str| {
+        let response = cluster.status(name).await.unwrap_or_default();
         response["raftAppliedIndex"]
             .as_str()
             .and_then(|text| text.parse::<u64>().ok())
@@ -187,16 +190,16 @@ async fn accident_04_rejects_promotion_of_lagging_learner() {
     };
     let load = cluster.load(&leader, 8);
     cluster
-        .until("the log is long", 60, async |it| {
-            index(it, "n4").await > 2_500
+        .until("the log is long", 60, async |cluster| {
+            index(cluster, "n4").await > 2_500
         })
         .await;
     // The learner still responds but gets no entries from the leader.
     cluster.partition("n4");
     let reached = index(&cluster, &leader).await;
     cluster
-        .until("it falls behind", 30, async |it| {
-            index(it, &leader).await > reached + 130
+        .until("it falls behind", 30, async |cluster| {
+            index(cluster, &leader).await > reached + 130
         })
         .await;
     drop(load);
@@ -266,7 +269,7 @@ async fn accident_39_poll_resolves_lost_response() {
     let proxy = Proxy::start(&cluster.node("n1").client).await;
     // The pattern points to the proxy, independent of the advertised address.
     let port = proxy.address.rsplit(':').next().unwrap();
-    let driver: std::sync::Arc<dyn Driver> = connect(Connection {
+    let driver: std::sync::Arc<dyn Driver> = connect(ConnectionSettings {
         kind: Kind::Etcd,
         api_address_pattern: Some(format!("http://{{host}}:{port}")),
         change_timeout: Duration::from_secs(2),

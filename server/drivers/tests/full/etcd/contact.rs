@@ -1,7 +1,7 @@
 //! A learner that has all entries and is partitioned or frozen while nothing is written. etcd
 //! itself would promote it.
 
-use quorate_drivers::Applied;
+use quorate_driver_api::Applied;
 use quorate_model::{ReasonCode, Role};
 use quorate_test_support::{
     contract::{
@@ -20,7 +20,8 @@ async fn assert_unreachable_learner_is_not_promoted(version: Version) {
         ..Shape::default()
     };
     let cluster = etcd::start(shape).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let n4 = cluster.id("n4");
     let contact = |observation: &quorate_model::Observation| {
         let progress = observation.progress.get(&n4.as_str().into());
@@ -82,8 +83,8 @@ async fn assert_unreachable_learner_is_not_promoted(version: Version) {
 async fn assert_still_learner(cluster: &Cluster, id: &str) {
     let leader = cluster.settled_leader().await;
     let members = cluster.members(&leader).await;
-    let learner = members.iter().find(|(member, _, _)| member == id).unwrap();
-    assert!(learner.2, "{members:?}");
+    let learner = members.iter().find(|member| member.id == *id).unwrap();
+    assert!(learner.is_learner, "{members:?}");
 }
 
 fn assert_refused(outcome: &Applied) {

@@ -4,16 +4,18 @@
 use std::time::Instant;
 
 use quorate_domain::lag;
-use quorate_drivers::{Applied, snapshot};
+use quorate_driver_api::Applied;
+use quorate_drivers::snapshot;
 use quorate_model::{Action, Answer, LeaderStatus, MemberId, Note, Observation, Role};
+use quorate_test_base::tools;
 use quorate_test_support::{
     contract::{
         actions::{promote, remove, transfer},
         checks::{DEADLINE, apply, claims, observe_until, report, role},
         console_view::view_of,
     },
-    etcd::{self, Cluster, Shape, Version, driving::driver},
-    tools,
+    etcd,
+    etcd::{Cluster, ListedEtcdMember, Shape, Version, driving::driver},
 };
 use serde_json::{Value, json};
 use tokio::process::Command;
@@ -29,12 +31,13 @@ async fn assert_report_matches(cluster: &Cluster, observation: &Observation) {
     let leader = cluster.settled_leader().await;
     let mut theirs = cluster.members(&leader).await;
     theirs.sort();
-    let ours: Vec<(String, String, bool)> = membership
+    let ours: Vec<ListedEtcdMember> = membership
         .members
         .iter()
-        .map(|member| {
-            let learner = member.role == Role::Learner;
-            (member.id.0.clone(), member.name.clone(), learner)
+        .map(|member| ListedEtcdMember {
+            id: member.id.0.clone(),
+            name: member.name.clone(),
+            is_learner: member.role == Role::Learner,
         })
         .collect();
     assert_eq!(ours, theirs);
@@ -55,7 +58,7 @@ async fn assert_report_matches(cluster: &Cluster, observation: &Observation) {
 /// Retries polls during an election or with a missing response.
 async fn assert_indexes_match(
     cluster: &Cluster,
-    driver: &std::sync::Arc<dyn quorate_drivers::Driver>,
+    driver: &std::sync::Arc<dyn quorate_driver_api::Driver>,
 ) {
     let start = Instant::now();
     loop {
@@ -100,7 +103,8 @@ fn assert_within(observation: &Observation, before: &[Position], after: &[Positi
         before.iter().zip(after)
     {
         let status = report(observation, id).says.as_ref().unwrap();
-        let (commit, done) = (status.commit_index.unwrap(), status.applied_index.unwrap());
+        let commit = status.commit_index.unwrap();
+        let done = status.applied_index.unwrap();
         assert!(
             (*index..=*index_then).contains(&commit),
             "{id}: {commit} of {index}..{index_then}"
@@ -127,21 +131,25 @@ async fn run_cluster_through_failures(version: Version) {
         ..Shape::default()
     };
     let mut cluster = etcd::start(shape).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     driver.observe(DEADLINE).await;
     cluster.fill(20, 30_000).await;
     let leader = cluster.settled_leader().await;
     let follower = cluster.follower().await;
     let load = cluster.load(&leader, 2);
-    let index = async |it: &Cluster| {
-        it.status("n1")
+    let index = async |cluster: &Cluster| {
+        cluster
+            .status("n1")
             .await
             .map(|reported| reported["raftIndex"].clone())
     };
     for _ in 0..3 {
         let before = index(&cluster).await;
         cluster
-            .until("there is load", 60, async |it| index(it).await != before)
+            .until("there is load", 60, async |cluster| {
+                index(cluster).await != before
+            })
             .await;
         assert_indexes_match(&cluster, &driver).await;
     }
@@ -245,7 +253,7 @@ async fn run_cluster_through_failures(version: Version) {
         let members = &observation.membership.as_ref().unwrap().members;
         members
             .iter()
-            .all(|member| naming(&member.id).is_some_and(|it| it.as_str() == leader))
+            .all(|member| naming(&member.id).is_some_and(|named| named.as_str() == leader))
     })
     .await;
     drop(load);
@@ -339,12 +347,13 @@ async fn defragmentation_shrinks_store() {
         ..Shape::default()
     };
     let cluster = etcd::start(shape).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let leader = cluster.settled_leader().await;
     // Writes the same key until the store is full.
     cluster
-        .until("the store is full", 30, async |it| {
-            it.put(&leader, "same", 200_000).await.0 != 200
+        .until("the store is full", 30, async |cluster| {
+            cluster.put(&leader, "same", 200_000).await.0 != 200
         })
         .await;
     let observation = driver.observe(DEADLINE).await;

@@ -4,16 +4,17 @@
 use std::{path::Path, sync::Arc};
 
 use quorate_domain::lag;
-use quorate_drivers::{Applied, Driver};
+use quorate_driver_api::{Applied, Driver};
 use quorate_model::{Action, Answer, ReasonCode, Role};
+use quorate_test_base::wait;
 use quorate_test_support::{
     contract::{
         actions::{promote, remove, transfer},
         checks::{DEADLINE, apply, claims, observe_until, report, role},
         console_view::refusals,
     },
-    etcd::{self, Cluster, Shape, Version, driving::driver},
-    wait,
+    etcd,
+    etcd::{Cluster, Shape, Version, driving::driver},
 };
 
 #[derive(Clone, Copy, Debug)]
@@ -37,7 +38,7 @@ async fn member_roles(cluster: &Cluster) -> Vec<(String, bool)> {
     let members = cluster.members(&leader).await;
     members
         .into_iter()
-        .map(|(id, _, learner)| (id, learner))
+        .map(|member| (member.id, member.is_learner))
         .collect()
 }
 
@@ -78,7 +79,8 @@ async fn run_verbs_with_failing_voter(version: Version, fault: Fault) {
         ..Shape::default()
     };
     let mut cluster = etcd::start(shape).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let n4 = cluster.id("n4");
     observe_until(&driver, "the learner is level", 60, |observation| {

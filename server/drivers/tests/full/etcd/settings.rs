@@ -5,9 +5,9 @@ mod certificates;
 mod operator;
 mod stores;
 
-use certificates::Signed;
+use certificates::{ClientCertificates, Signed};
 use operator::Operator;
-use quorate_drivers::{Connection, Login};
+use quorate_drivers::{ConnectionSettings, Login};
 use quorate_model::{IssueCode, Kind, ResponseStatus, Secret};
 use quorate_test_support::{
     etcd::{self, Cluster, Shape, Version},
@@ -18,13 +18,17 @@ use crate::watched_cluster::soak_tests;
 
 const PASSWORD: &str = "a password";
 
-fn connection(cluster: &Cluster) -> Connection {
+fn connection(cluster: &Cluster) -> ConnectionSettings {
     let seeds = ["n1", "n2"].map(|name| cluster.node(name).client.clone());
-    Connection::new("real", Kind::Etcd, seeds.to_vec())
+    ConnectionSettings::new("real", Kind::Etcd, seeds.to_vec())
 }
 
-fn with_password(connection: Connection, username: &str, password: &str) -> Connection {
-    Connection {
+fn with_password(
+    connection: ConnectionSettings,
+    username: &str,
+    password: &str,
+) -> ConnectionSettings {
+    ConnectionSettings {
         login: Some(Login {
             username: username.to_owned(),
             password: Secret::new(password),
@@ -88,8 +92,8 @@ async fn setting_newer_etcd_authentication() {
 #[tokio::test]
 async fn setting_etcd_tls() {
     let signed = Signed::new();
-    let cluster = etcd::start(signed.shape(false)).await;
-    let connection = Connection {
+    let cluster = etcd::start(signed.shape(ClientCertificates::Ignored)).await;
+    let connection = ConnectionSettings {
         ca_pem: Some(signed.authority.clone().into_bytes()),
         ..connection(&cluster)
     };
@@ -99,8 +103,8 @@ async fn setting_etcd_tls() {
 #[tokio::test]
 async fn setting_etcd_client_certificates() {
     let signed = Signed::new();
-    let cluster = etcd::start(signed.shape(true)).await;
-    let connection = Connection {
+    let cluster = etcd::start(signed.shape(ClientCertificates::Required)).await;
+    let connection = ConnectionSettings {
         ca_pem: Some(signed.authority.clone().into_bytes()),
         client_pem: Some(Secret::new(signed.identity())),
         ..connection(&cluster)
@@ -129,13 +133,13 @@ async fn setting_etcd_client_url_on_all_interfaces() {
     };
     let cluster = etcd::start(shape).await;
     let one_seed = vec![cluster.node("n1").client.clone()];
-    let connection = Connection::new("real", Kind::Etcd, one_seed);
+    let connection = ConnectionSettings::new("real", Kind::Etcd, one_seed);
     Operator::new(connection).cluster.assert_no_issues().await;
 }
 
-async fn balancer(cluster: &Cluster) -> (LoadBalancer, Connection) {
+async fn balancer(cluster: &Cluster) -> (LoadBalancer, ConnectionSettings) {
     let balancer = LoadBalancer::start(cluster.nodes.iter().map(|node| node.client.clone())).await;
-    let connection = Connection::new("real", Kind::Etcd, vec![balancer.address.clone()]);
+    let connection = ConnectionSettings::new("real", Kind::Etcd, vec![balancer.address.clone()]);
     (balancer, connection)
 }
 
@@ -174,8 +178,10 @@ async fn data_of_healthy_etcd_members_never_differs() {
     // More polls than Quorate makes, because each compares the members.
     for _ in 0..300 {
         let view = operator.cluster.poll().await;
-        let mut issues = view.issues.iter();
-        let differs = issues.find(|issue| issue.code == IssueCode::DataDiffers);
+        let differs = view
+            .issues
+            .iter()
+            .find(|issue| issue.code == IssueCode::DataDiffers);
         assert_eq!(differs, None);
     }
 }

@@ -10,13 +10,13 @@ use std::{
     time::Duration,
 };
 
-use quorate_drivers::{Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::connect;
 use quorate_model::Observation;
+use quorate_test_base::{process::Process, wait};
 use quorate_test_support::{
     contract::checks::{DEADLINE, claims, observe_until},
     etcd::{driving::connection, hex},
-    process::Process,
-    wait,
 };
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -61,7 +61,8 @@ impl Networks {
     fn add_member(&mut self, hub: &str, number: u8) -> Result<(), String> {
         let own = self.add(&number.to_string())?;
         let port = format!("port{number}");
-        let (outside, pid) = (format!("{}c{number}", self.prefix), std::process::id());
+        let outside = format!("{}c{number}", self.prefix);
+        let pid = std::process::id();
         let set = |rest: &str| ip_in(&own, rest);
         set("link set lo up")?;
         set(&format!(
@@ -204,7 +205,7 @@ impl IsolatedCluster {
                 && before
                     .iter()
                     .flatten()
-                    .all(|it| is_reported(it) == Some(true))
+                    .all(|status| is_reported(status) == Some(true))
             {
                 return Ok(observation);
             }
@@ -227,7 +228,7 @@ impl IsolatedCluster {
                     && observation
                         .nodes
                         .iter()
-                        .all(|it| names(it.id.as_str()) == Some(true))
+                        .all(|node| names(node.id.as_str()) == Some(true))
             },
         )
         .await
@@ -262,10 +263,8 @@ fn which_ip() -> PathBuf {
 }
 
 fn arguments(program: &Path, dir: &Path, network: &str, number: u8, all: &str) -> Vec<String> {
-    let (peer, client) = (
-        format!("http://{}:2380", peer(number)),
-        format!("http://{}:2379", client(number)),
-    );
+    let peer = format!("http://{}:2380", peer(number));
+    let client = format!("http://{}:2379", client(number));
     let data = dir.join(format!("n{number}")).display().to_string();
     let name = format!("n{number}");
     let mut line = ["netns", "exec", network].map(str::to_owned).to_vec();

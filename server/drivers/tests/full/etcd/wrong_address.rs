@@ -1,11 +1,11 @@
 //! Test group C6: seeds with the wrong port or scheme, on members with plain HTTP and with TLS.
 
-use quorate_drivers::{Connection, connect};
+use quorate_driver_api::PollContext;
+use quorate_drivers::{ConnectionSettings, connect};
+use quorate_test_base::{process::Process, wait};
 use quorate_test_support::{
     contract::{checks::DEADLINE, console_view::view_of},
     etcd::{Version, driving::connection, free_host},
-    process::Process,
-    wait,
 };
 
 use super::access::{Signed, assert_only, signed};
@@ -22,10 +22,8 @@ fn member(version: Version, host: String, tls: Option<&Signed>) -> Member {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     let scheme = if tls.is_some() { "https" } else { "http" };
-    let (client, peer) = (
-        format!("{scheme}://{host}:2379"),
-        format!("{scheme}://{host}:2380"),
-    );
+    let client = format!("{scheme}://{host}:2379");
+    let peer = format!("{scheme}://{host}:2380");
     let mut arguments = vec![
         format!("--data-dir={}", path("data")),
         format!("--listen-client-urls={client}"),
@@ -58,9 +56,9 @@ fn member(version: Version, host: String, tls: Option<&Signed>) -> Member {
 }
 
 /// `quorate check` and the first issue name the same cause.
-async fn assert_cause(connection: Connection, code: &str, cause: &str) {
+async fn assert_cause(connection: ConnectionSettings, code: &str, cause: &str) {
     let driver = connect(connection.clone()).unwrap();
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     assert_only(&lines, code);
     assert!(lines[0].text.contains(cause), "{lines:#?}");
     let shown = view_of(&driver.observe(DEADLINE).await);
@@ -69,7 +67,7 @@ async fn assert_cause(connection: Connection, code: &str, cause: &str) {
     assert!(hint.contains(cause), "{first:#?}");
 }
 
-async fn until_ready(connection: &Connection) {
+async fn until_ready(connection: &ConnectionSettings) {
     wait::until("the member responds", 60, async || {
         let driver = connect(connection.clone()).unwrap();
         let observation = driver.observe(DEADLINE).await;
@@ -94,7 +92,7 @@ async fn assert_causes_on_tls_member(version: Version) {
     let host = free_host();
     let tls = signed(&[ServerAuth, ClientAuth], &host);
     let member = member(version, host, Some(&tls));
-    let seed = |scheme: &str, port: u16| Connection {
+    let seed = |scheme: &str, port: u16| ConnectionSettings {
         ca_pem: Some(tls.authority.clone().into_bytes()),
         ..connection(vec![format!("{scheme}://{}:{port}", member.host)])
     };
@@ -105,7 +103,7 @@ async fn assert_causes_on_tls_member(version: Version) {
     assert_cause(seed("https", 2380), "peer-port", peer).await;
     // The causes are the same without the authority, because detecting TLS needs no valid
     // certificate.
-    let without_authority = |port: u16| Connection {
+    let without_authority = |port: u16| ConnectionSettings {
         ca_pem: None,
         ..seed("http", port)
     };

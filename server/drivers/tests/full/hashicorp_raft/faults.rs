@@ -13,10 +13,8 @@ async fn hashicorp_raft_survives_failed_members() {
     let (mut nodes, driver) = start_three_voters().await;
     let dir = nodes.dir.path().to_owned();
     let observation = settled(&driver).await;
-    let (first, victim) = (
-        leader(&observation),
-        other(&observation, &[&leader(&observation)]),
-    );
+    let first = leader(&observation);
+    let victim = other(&observation, &[&leader(&observation)]);
     let spare = other(&observation, &[&first, &victim]);
 
     nodes.running[&victim].signal(Signal::STOP);
@@ -65,10 +63,8 @@ async fn hashicorp_raft_survives_failed_members() {
 async fn hanging_hashicorp_raft_core_is_faulty() {
     let (nodes, driver) = start_three_voters().await;
     let observation = settled(&driver).await;
-    let (stopped, frozen) = (
-        other(&observation, &[&leader(&observation)]),
-        leader(&observation),
-    );
+    let stopped = other(&observation, &[&leader(&observation)]);
+    let frozen = leader(&observation);
     nodes.fault(&stopped, json!({ "stop_core": true })).await;
     let faulty = |observation: &Observation, member: &str| {
         let reported = report(observation, member).says.as_ref();

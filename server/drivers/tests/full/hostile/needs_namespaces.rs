@@ -8,7 +8,8 @@ use std::{
 
 use futures::future::join_all;
 use prost::Message;
-use quorate_drivers::{Applied, Connection, Driver, Login, Lookups, SnapshotTarget, connect};
+use quorate_driver_api::{Applied, Driver, SnapshotTarget};
+use quorate_drivers::{ConnectionSettings, Login, Lookups, connect};
 use quorate_model::{Action, Answer, Kind, Observation, Secret, Step};
 use quorate_test_support::{
     dns::Dns,
@@ -34,20 +35,20 @@ const PORT: u16 = 6379;
 /// Much longer than the deadline, for busy machines.
 const LATE: Duration = Duration::from_secs(15);
 
-fn connection(kind: Kind, seed: String) -> Connection {
-    Connection {
+fn connection(kind: Kind, seed: String) -> ConnectionSettings {
+    ConnectionSettings {
         token: Some(Secret::new("s.never-to-be-seen")),
         login: (kind == Kind::Openziti).then(|| Login {
             username: "quorate".to_owned(),
             password: Secret::new("never-to-be-seen"),
         }),
         change_timeout: Duration::from_secs(5),
-        ..Connection::new("hostile", kind, vec![seed])
+        ..ConnectionSettings::new("hostile", kind, vec![seed])
     }
 }
 
-fn connection_to(hostile: &HostileMember) -> Connection {
-    Connection {
+fn connection_to(hostile: &HostileMember) -> ConnectionSettings {
+    ConnectionSettings {
         ca_pem: hostile.authority.clone(),
         ..connection(hostile.kind, hostile.seed())
     }
@@ -129,7 +130,8 @@ async fn sends_no_credentials_to_reported_loopback_address() {
         }
         let addresses = hosts().into_iter().map(|host| format!("{host}:{PORT}"));
         let raftadmin = raftadmin(addresses).await;
-        let mut connections: Vec<Connection> = hostile_members.iter().map(connection_to).collect();
+        let mut connections: Vec<ConnectionSettings> =
+            hostile_members.iter().map(connection_to).collect();
         connections.push(connection(Kind::Raftadmin, raftadmin.seed()));
         // With addresses as the members report them, resolved by the system and by DNS, and built from
         // a pattern.
@@ -147,7 +149,7 @@ async fn sends_no_credentials_to_reported_loopback_address() {
                 (by_dns(), Some(pattern)),
             ] {
                 let called = connection.kind;
-                let connection = Connection {
+                let connection = ConnectionSettings {
                     lookups,
                     api_address_pattern: pattern.clone(),
                     ..connection.clone()

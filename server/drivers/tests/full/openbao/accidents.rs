@@ -3,7 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_drivers::{Applied, SnapshotTarget, connect};
+use quorate_driver_api::{Applied, SnapshotTarget};
+use quorate_drivers::connect;
 use quorate_model::{Action, Answer, Note, Observation, Role, Step};
 use quorate_test_support::{
     contract::{
@@ -40,7 +41,8 @@ fn assert_accepted(outcome: &Applied) {
 #[tokio::test]
 async fn accident_15_demoted_leader_stays_voter_until_transfer() {
     let cluster = Cluster::start(Shape::default()).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let leader = cluster.leader().await.unwrap();
     let outcome = apply(
         &driver,
@@ -75,7 +77,8 @@ async fn accident_15_demoted_leader_stays_voter_until_transfer() {
 #[tokio::test]
 async fn accident_16_ignores_removed_leader() {
     let cluster = Cluster::start(Shape::default()).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let leader = cluster.leader().await.unwrap();
     assert_accepted(
         &apply(
@@ -131,7 +134,8 @@ async fn accident_17_reports_pending_promotion() {
         ..Shape::default()
     })
     .await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let load = cluster.load(4).await;
     let outcome = apply(&driver, promote("n4"), dir.path()).await;
     let Applied::Accepted(receipt) = outcome else {
@@ -175,7 +179,8 @@ fn lag(observation: &Observation, id: &str) -> Option<u64> {
 #[tokio::test]
 async fn accident_18_and_20_reports_no_change_for_noop() {
     let mut cluster = Cluster::start(Shape::default()).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let before = driver.observe(DEADLINE).await.membership.unwrap().revision;
     // 18: OpenBao responds with 204. Only the membership shows that nothing changed.
     assert_accepted(
@@ -229,8 +234,8 @@ async fn accident_18_and_20_reports_no_change_for_noop() {
     cluster.node_mut("n4").stop().await;
     cluster.node_mut("n4").start();
     cluster
-        .until("n4 is up again", 60, async |it| {
-            it.health("n4").await.is_some()
+        .until("n4 is up again", 60, async |cluster| {
+            cluster.health("n4").await.is_some()
         })
         .await;
     let outcome = apply(&driver, add(&removed), dir.path()).await;
@@ -248,7 +253,8 @@ async fn accident_19_sealed_new_member_stays_nonvoter() {
         ..Shape::default()
     };
     let mut cluster = Cluster::start(shape).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let address = cluster.fresh_without_retry_join("n4").await;
     let outcome = apply(
         &driver,
@@ -344,7 +350,8 @@ async fn accident_39_lost_response_is_unknown_until_poll() {
     let cluster = Cluster::start(Shape::default()).await;
     let mut connection = connection(&cluster);
     connection.change_timeout = Duration::from_millis(1500);
-    let (driver, dir) = (connect(connection).unwrap(), tempfile::tempdir().unwrap());
+    let driver = connect(connection).unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let observation = driver.observe(DEADLINE).await;
     let leader = cluster.leader().await.unwrap();
     let step = Step {

@@ -2,7 +2,8 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::Action;
 use quorate_test_support::openbao::{Cluster, Shape, driving::connection};
 use serde_json::json;
@@ -122,7 +123,7 @@ async fn start_cluster() -> FaultyCluster {
     };
     let cluster = Cluster::start_partitionable(shape).await;
     let seeds = cluster.nodes.iter().map(|node| node.api.clone()).collect();
-    let connection = Connection {
+    let connection = ConnectionSettings {
         seeds,
         ..connection(&cluster)
     };

@@ -4,7 +4,8 @@ mod causes;
 
 use std::{path::Path, sync::Arc};
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{
     ClusterView, IssueCode, Kind, LeaderStatus, MemberView, ResponseStatus, Secret, Verdict,
 };
@@ -31,11 +32,11 @@ fn with_options(options: &str) -> Shape {
     }
 }
 
-fn connection(cluster: &Cluster) -> Connection {
+fn connection(cluster: &Cluster) -> ConnectionSettings {
     let seeds = cluster.nodes.iter().map(|node| node.api.clone());
-    Connection {
+    ConnectionSettings {
         token: Some(Secret::new(cluster.operator.clone())),
-        ..Connection::new("real", Kind::Openbao, seeds.collect())
+        ..ConnectionSettings::new("real", Kind::Openbao, seeds.collect())
     }
 }
 
@@ -44,7 +45,7 @@ fn driver(cluster: &Cluster) -> Arc<dyn Driver> {
 }
 
 fn driver_at(cluster: &Cluster, seed: &str) -> Arc<dyn Driver> {
-    let connection = Connection {
+    let connection = ConnectionSettings {
         seeds: vec![seed.to_owned()],
         ..connection(cluster)
     };
@@ -141,7 +142,7 @@ async fn setting_openbao_load_balancer_as_only_seed() {
             ..three_voters()
         };
         let cluster = Cluster::start(shape).await;
-        let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+        let balancer = LoadBalancer::start(cluster.nodes.iter().map(|node| node.api.clone())).await;
         let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
         watched.assert_no_issues().await;
     }
@@ -151,7 +152,7 @@ async fn setting_openbao_load_balancer_as_only_seed() {
 #[tokio::test]
 async fn setting_openbao_shared_api_address() {
     let mut cluster = Cluster::start(three_voters()).await;
-    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|node| node.api.clone())).await;
     cluster.advertise(&balancer.address).await;
     let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
     watched.assert_no_issues().await;
@@ -173,7 +174,7 @@ async fn setting_openbao_shared_api_address() {
 async fn shared_address_without_cubbyhole_lacks_evidence() {
     let mut cluster = Cluster::start(three_voters()).await;
     cluster.operator = cluster.token_without_default_policy(&["quorate"]).await;
-    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|node| node.api.clone())).await;
     cluster.advertise(&balancer.address).await;
     let mut watched = WatchedCluster::new(driver_at(&cluster, &balancer.address));
     let found = watched
@@ -185,7 +186,7 @@ async fn shared_address_without_cubbyhole_lacks_evidence() {
 #[tokio::test]
 async fn read_only_polls_of_shared_address_write_nothing() {
     let mut cluster = Cluster::start(three_voters()).await;
-    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|node| node.api.clone())).await;
     cluster.advertise(&balancer.address).await;
     let leader = cluster.leader().await.unwrap();
     let url = format!(
@@ -197,7 +198,7 @@ async fn read_only_polls_of_shared_address_write_nothing() {
         let request = client.get(&url).header("X-Vault-Token", &cluster.operator);
         request.send().await.unwrap().status()
     };
-    let read_only = Connection {
+    let read_only = ConnectionSettings {
         seeds: vec![balancer.address.clone()],
         read_only: true,
         ..connection(&cluster)
@@ -263,7 +264,7 @@ async fn setting_openbao_tls() {
     let view = watched.poll().await;
     let first = serde_json::to_string(&view.issues[0]).unwrap();
     assert!(first.contains("signed by an unknown authority"), "{first}");
-    let trusting = Connection {
+    let trusting = ConnectionSettings {
         ca_pem: Some(std::fs::read(&files.authority).unwrap()),
         ..connection(&cluster)
     };

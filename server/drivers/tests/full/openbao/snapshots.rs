@@ -2,7 +2,8 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_drivers::{Applied, connect};
+use quorate_driver_api::Applied;
+use quorate_drivers::connect;
 use quorate_model::Action;
 use quorate_test_support::{
     contract::checks::apply,
@@ -35,7 +36,8 @@ async fn accident_22_interrupted_snapshot_leaves_no_file() {
 
     proxy.hold_after(1_000_000);
     let pending = tokio::spawn({
-        let (driver, dir) = (Arc::clone(&driver), dir.path().to_owned());
+        let driver = Arc::clone(&driver);
+        let dir = dir.path().to_owned();
         async move { apply(&driver, Action::Snapshot, &dir).await }
     });
     proxy.is_holding().await;

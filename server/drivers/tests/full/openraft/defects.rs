@@ -59,7 +59,8 @@ async fn forward(State(proxy): State<DefectiveProxy>, request: Request, _next: N
         }
     }
     let response = forwarded.send().await.unwrap();
-    let (status, headers) = (response.status(), response.headers().clone());
+    let status = response.status();
+    let headers = response.headers().clone();
     if headers
         .get(header::CONTENT_TYPE)
         .is_some_and(|kind| kind == "text/event-stream")

@@ -2,7 +2,8 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_drivers::{Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::connect;
 use quorate_model::Action;
 use quorate_test_support::openraft::{driving::connection, processes::Processes};
 use serde_json::json;
@@ -51,8 +52,12 @@ impl TestCluster for FaultyCluster {
         match fault {
             // A node drops traffic in both directions with the members in this list.
             Fault::CutOff => {
-                let others: Vec<String> =
-                    self.nodes.ids().filter(|it| *it != id).map(name).collect();
+                let others: Vec<String> = self
+                    .nodes
+                    .ids()
+                    .filter(|other| *other != id)
+                    .map(name)
+                    .collect();
                 self.nodes
                     .post(id, "demo/fault", json!({ "cut": others }))
                     .await;

@@ -2,18 +2,22 @@
 
 use std::time::Duration;
 
-use quorate_drivers::{Applied, SnapshotTarget, connect};
+use quorate_driver_api::{Applied, PollContext, SnapshotTarget};
+use quorate_drivers::connect;
 use quorate_model::{Action, Answer, MemberId, Note, Secret, Step};
+use quorate_test_base::wait;
 use quorate_test_support::{
-    contract::checks::{self, DEADLINE, apply_until_accepted, claims, observe_until, report, role},
+    contract::{
+        checks,
+        checks::{DEADLINE, apply_until_accepted, claims, observe_until, report, role},
+    },
     openraft::{
         Cluster,
         driving::{address, connection, driver, id, settled},
     },
-    wait,
 };
 
-fn accepted(applied: Applied) -> quorate_drivers::Receipt {
+fn accepted(applied: Applied) -> quorate_driver_api::Receipt {
     let Applied::Accepted(receipt) = applied else {
         panic!("{applied:?}")
     };
@@ -47,8 +51,9 @@ async fn accident_33_zombie_leader_is_faulty() {
     let mut cluster = Cluster::start(3, 0).await;
     let driver = driver(&cluster);
     driver.observe(DEADLINE).await;
-    let (leader, wiped) = (cluster.leader().await, cluster.follower().await);
-    let mut options = cluster.options(wiped, true);
+    let leader = cluster.leader().await;
+    let wiped = cluster.follower().await;
+    let mut options = cluster.first_start_options(wiped);
     options.listen = cluster.nodes[&wiped].address;
     cluster.write("before", "the accident").await;
     cluster.stop(wiped).await;
@@ -79,7 +84,8 @@ async fn accident_33_zombie_leader_is_faulty() {
 #[tokio::test(flavor = "multi_thread")]
 async fn accident_40_rejects_change_on_old_membership() {
     let cluster = Cluster::start(3, 1).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let observation = settled(&driver).await;
     let step = |member| Step {
         action: Action::Promote { member },
@@ -100,7 +106,8 @@ async fn accident_40_rejects_change_on_old_membership() {
 #[tokio::test(flavor = "multi_thread")]
 async fn follower_redirects_change_to_leader() {
     let cluster = Cluster::start(3, 1).await;
-    let (driver, dir) = (driver(&cluster), tempfile::tempdir().unwrap());
+    let driver = driver(&cluster);
+    let dir = tempfile::tempdir().unwrap();
     let observation = settled(&driver).await;
     let step = Step {
         action: Action::Promote { member: id(4) },
@@ -145,7 +152,7 @@ async fn reports_wrong_token_in_poll_and_check() {
         matches!(observation.nodes[0].answer, Answer::Denied(_)),
         "{observation:?}"
     );
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     assert!(
         lines.iter().any(|line| line.code == "denied" && !line.ok),
         "{lines:?}"
@@ -175,10 +182,8 @@ async fn never_merges_two_clusters_with_one_name() {
 async fn reports_removed_node_that_still_runs() {
     let cluster = Cluster::start(3, 1).await;
     let seeds = vec![address(&cluster, 1), address(&cluster, 4)];
-    let (driver, dir) = (
-        connect(connection(seeds)).unwrap(),
-        tempfile::tempdir().unwrap(),
-    );
+    let driver = connect(connection(seeds)).unwrap();
+    let dir = tempfile::tempdir().unwrap();
     apply_until_accepted(&driver, Action::Remove { member: id(4) }, dir.path()).await;
     let observation = observe_until(&driver, "it is gone", 10, |observation| {
         role(observation, "node-4").is_none()

@@ -2,8 +2,9 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::Action;
+use quorate_test_base::wait;
 use quorate_test_support::{
     contract::checks::{claims, observe_until, report},
     raftadmin::{
@@ -12,7 +13,6 @@ use quorate_test_support::{
             TIMEOUT_SECONDS, assert_report_matches, id, leader, number, settled, start_three_voters,
         },
     },
-    wait,
 };
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -35,10 +35,10 @@ impl FaultyCluster {
     /// Configures the partition on both sides, because each node drops only the messages that it sends.
     async fn switch(&self, per_second: u64) {
         let all: Vec<&String> = self.nodes.running.keys().collect();
-        for member in all.iter().filter(|it| self.frozen.as_ref() != Some(**it)) {
+        for member in all.iter().filter(|id| self.frozen.as_ref() != Some(**id)) {
             let dropped: Vec<&String> = match &self.cut {
                 Some(cut) if cut == *member => {
-                    all.iter().copied().filter(|it| *it != cut).collect()
+                    all.iter().copied().filter(|id| *id != cut).collect()
                 }
                 Some(cut) => vec![cut],
                 None => Vec::new(),
@@ -118,7 +118,8 @@ impl TestCluster for FaultyCluster {
     }
 
     async fn write(&self, leader: &str, entries: u64) {
-        let last_index = async |it: &Self| it.raft_status(leader).await.unwrap().last_index;
+        let last_index =
+            async |cluster: &Self| cluster.raft_status(leader).await.unwrap().last_index;
         let until = last_index(self).await + entries;
         self.switch(1000).await;
         let is_written = async || last_index(self).await >= until;

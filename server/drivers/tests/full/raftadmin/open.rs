@@ -59,8 +59,8 @@ async fn accident_38_warns_that_anyone_can_stop_node() {
         "once, and not by the driver"
     );
     for verb in Verb::ALL {
-        let offered =
-            capability::of(&observation.capabilities, verb).is_some_and(|it| it.supported);
+        let offered = capability::of(&observation.capabilities, verb)
+            .is_some_and(|capability| capability.supported);
         assert_eq!(offered, Verb::USUAL.contains(&verb), "{verb:?}");
     }
 }

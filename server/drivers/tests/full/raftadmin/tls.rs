@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use quorate_drivers::{Connection, connect};
+use quorate_driver_api::PollContext;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Note, Secret};
 use quorate_test_support::{
     contract::{
@@ -23,7 +24,9 @@ fn path(name: &str) -> String {
 
 #[tokio::test]
 async fn real_tls_node_needs_right_certificates() {
-    let (certificate, key, clients) = (path("here.pem"), path("here.key"), path("ca.pem"));
+    let certificate = path("here.pem");
+    let key = path("here.key");
+    let clients = path("ca.pem");
     let nodes = Nodes::start(&[
         "-admin",
         "127.0.0.1:0",
@@ -35,7 +38,7 @@ async fn real_tls_node_needs_right_certificates() {
         &clients,
     ]);
     let admin = &nodes.running["a"].admin;
-    let good = || Connection {
+    let good = || ConnectionSettings {
         ca_pem: Some(pem("ca.pem")),
         client_pem: Some(Secret::new(
             String::from_utf8(pem("console-identity.pem")).unwrap(),
@@ -52,19 +55,19 @@ async fn real_tls_node_needs_right_certificates() {
         claims(observation) == ["a"]
     })
     .await;
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     assert!(lines.iter().all(|line| line.ok), "{lines:#?}");
     assert!(observation.notes.contains(&Note::NoAuthentication));
     let table = [
         (
-            Connection {
+            ConnectionSettings {
                 ca_pem: None,
                 ..good()
             },
             "certificate-not-trusted",
         ),
         (
-            Connection {
+            ConnectionSettings {
                 seeds: vec![format!("http://{admin}")],
                 api_address_pattern: None,
                 ..good()
@@ -75,14 +78,14 @@ async fn real_tls_node_needs_right_certificates() {
     for (connection, code) in table {
         assert_cause(connection, code).await;
     }
-    let at_raft_itself = Connection {
+    let at_raft_itself = ConnectionSettings {
         seeds: vec![format!("https://{}", nodes.running["a"].address)],
         ..good()
     };
     let cut_off = ["tls-failed", "unreachable", "connection-broken"];
     assert_one_of(at_raft_itself, &cut_off).await;
     // The client reads either the TLS alert or the end of the connection first.
-    let without = Connection {
+    let without = ConnectionSettings {
         client_pem: None,
         ..good()
     };

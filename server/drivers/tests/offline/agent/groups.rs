@@ -1,10 +1,11 @@
 //! Simulated programs with many groups, read in bulk through one address.
 
+use quorate_driver_api::{Depth, PollContext};
 use quorate_model::{Class, HostState, Timestamp};
+use quorate_test_base::ports;
 use quorate_test_support::{
-    contract::groups::{TIMEOUT, connect_program, fleet, groups_view, observe_until},
-    dragonboat::fake_hosts::{self, FakeHosts},
-    ports,
+    contract::groups::{TIMEOUT, connect_program, group_table, groups_view, observe_until},
+    dragonboat::{fake_hosts, fake_hosts::FakeHosts},
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -14,19 +15,23 @@ async fn finds_groups_when_seed_is_dead() {
     let driver = connect_program(dead.clone());
     driver.observe(TIMEOUT).await;
     assert!(driver.groups().is_none(), "nobody answers at the seed");
-    let remembered = [hosts.origin(1), removed.clone()].map(|it| it.parse().unwrap());
-    driver.set_fallback_addresses(&remembered);
+    let remembered = [hosts.origin(1), removed.clone()].map(|address| address.parse().unwrap());
+    let context = PollContext {
+        fallback: Some(remembered.to_vec()),
+        ..PollContext::default()
+    };
+    driver.poll(Depth::Complete, &context, TIMEOUT).await;
     observe_until(&driver, "all groups are sound", |fleet| {
         fleet.count(Class::Ok) == 20
     })
     .await;
-    let view = groups_view(&fleet(&driver));
+    let view = groups_view(&group_table(&driver));
     let silent = |at: &str| view.hosts.iter().any(|host| host.address == at);
     assert!(silent(&dead) && !silent(&removed), "{view:#?}");
     let answering = view
         .hosts
         .iter()
-        .filter(|it| it.state == HostState::Answering);
+        .filter(|host| host.state == HostState::Answering);
     assert_eq!(answering.count(), 3, "{view:#?}");
 }
 
@@ -58,7 +63,7 @@ async fn polls_only_changes_of_10000_groups() {
         least = least.min(hosts.take_reported_lines());
     }
     assert_eq!(least, 9, "three groups moved on three hosts");
-    let read = fleet(&driver);
+    let read = group_table(&driver);
     let (rows, next) = {
         let fleet = read.read().unwrap();
         assert_eq!(fleet.count(Class::NoLeader), 9);

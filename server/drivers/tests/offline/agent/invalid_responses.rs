@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_drivers::{Applied, Driver, SnapshotTarget};
+use quorate_driver_api::{Applied, Driver, SnapshotTarget};
 use quorate_model::{Action, Answer, MemberId, Note, Revision, Step};
 use quorate_test_support::contract::checks::{DEADLINE, report};
 use serde_json::{Value, json};
@@ -39,7 +39,8 @@ async fn promote(driver: &Arc<dyn Driver>, leader: &str) -> Applied {
 
 #[tokio::test]
 async fn proof_needs_a_leader_and_its_committed_entries() {
-    let (first, second) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    let first = FakeAgent::start("n1").await;
+    let second = FakeAgent::start("n2").await;
     let members = [("n1", first.address.as_str()), ("n2", &second.address)];
     let voters = [MemberId::from("n1"), MemberId::from("n2")];
     let driver = driver(&[&first, &second]);
@@ -49,7 +50,8 @@ async fn proof_needs_a_leader_and_its_committed_entries() {
         (true, None, 1),
         (false, Some(8), 0),
     ] {
-        let (mut leader, mut follower) = (view("n1", &members), view("n2", &members));
+        let mut leader = view("n1", &members);
+        let mut follower = view("n2", &members);
         leader["claims_leadership"] = json!(leads);
         leader["quorum_evidence_ms"] = json!(5);
         leader["election_timeout_ms"] = json!(1_000);
@@ -114,7 +116,8 @@ async fn rejects_wrong_types_and_absurd_numbers() {
 
 #[tokio::test]
 async fn rejects_truncated_agent_responses() {
-    let (whole, truncated) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    let whole = FakeAgent::start("n1").await;
+    let truncated = FakeAgent::start("n2").await;
     let members = [("n1", whole.address.as_str()), ("n2", &truncated.address)];
     for (agent, member) in [(&whole, "n1"), (&truncated, "n2")] {
         agent.set_response("groups/default", view(member, &members));
@@ -160,7 +163,8 @@ async fn rejects_other_protocol_version() {
 
 #[tokio::test]
 async fn rejects_response_of_another_member() {
-    let (one, two) = (FakeAgent::start("n1").await, FakeAgent::start("n7").await);
+    let one = FakeAgent::start("n1").await;
+    let two = FakeAgent::start("n7").await;
     let members = [("n1", one.address.as_str()), ("n2", two.address.as_str())];
     one.set_response("groups/default", view("n1", &members));
     two.set_response("groups/default", view("n7", &members));
@@ -174,7 +178,8 @@ async fn rejects_response_of_another_member() {
 
 #[tokio::test]
 async fn ignores_stale_leadership_claim() {
-    let (old, new) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    let old = FakeAgent::start("n1").await;
+    let new = FakeAgent::start("n2").await;
     let members = [("n1", old.address.as_str()), ("n2", new.address.as_str())];
     let mut claims = view("n1", &members[..1]);
     claims["claims_leadership"] = json!(true);
@@ -234,7 +239,8 @@ async fn maps_change_response_to_outcome() {
 
 #[tokio::test]
 async fn sends_credentials_to_known_members_only() {
-    let (agent, trap) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    let agent = FakeAgent::start("n1").await;
+    let trap = FakeAgent::start("n2").await;
     agent.set_response("groups/default", view("n1", &[("n1", &agent.address)]));
     let driver = driver(&[&agent]);
     driver.observe(DEADLINE).await;
@@ -253,7 +259,8 @@ async fn sends_credentials_to_known_members_only() {
 
 #[tokio::test]
 async fn gives_up_on_redirect_loop() {
-    let (one, two) = (FakeAgent::start("n1").await, FakeAgent::start("n2").await);
+    let one = FakeAgent::start("n1").await;
+    let two = FakeAgent::start("n2").await;
     let members = [("n1", one.address.as_str()), ("n2", two.address.as_str())];
     one.set_response("groups/default", view("n1", &members));
     two.set_response("groups/default", view("n2", &members));

@@ -32,7 +32,8 @@ impl Agents {
     }
 
     fn healthy(&self, number: usize, path: &str) -> Value {
-        let (id, leads) = (IDS[number], number == 0);
+        let id = IDS[number];
+        let leads = number == 0;
         let state = if leads { "leader" } else { "follower" };
         let member = |(id, agent): (&&str, &FakeAgent)| json!({ "id": id, "address": id, "agent_address": agent.address, "role": "voter" });
         let members: Vec<Value> = IDS.iter().zip(&self.0).map(member).collect();

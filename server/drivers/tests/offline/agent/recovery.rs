@@ -1,6 +1,6 @@
 //! Probes and the operations of a recovery.
 
-use quorate_drivers::Applied;
+use quorate_driver_api::Applied;
 use quorate_model::{NodeState, RecoveryOperation};
 use quorate_test_support::contract::{
     checks::DEADLINE,

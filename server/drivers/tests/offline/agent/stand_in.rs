@@ -13,7 +13,8 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Kind, Secret};
 use serde_json::{Value, json};
 
@@ -98,12 +99,12 @@ async fn change(State(script): State<Script>) -> Response {
 
 pub fn driver(seeds: &[&FakeAgent]) -> Arc<dyn Driver> {
     let seeds = seeds.iter().map(|seed| seed.address.clone()).collect();
-    connect(Connection {
+    connect(ConnectionSettings {
         token: Some(Secret::new("a-token-for-tests")),
         // For busy machines.
         status_timeout: Duration::from_secs(8),
         change_timeout: Duration::from_millis(500),
-        ..Connection::new("agents", Kind::Agent, seeds)
+        ..ConnectionSettings::new("agents", Kind::Agent, seeds)
     })
     .unwrap()
 }

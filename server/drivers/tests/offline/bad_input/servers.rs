@@ -104,11 +104,9 @@ impl HttpServer {
             accepted: Arc::default(),
             sent: Arc::default(),
         };
-        let (stopped, accepted, sent) = (
-            Arc::clone(&server.stopped),
-            Arc::clone(&server.accepted),
-            Arc::clone(&server.sent),
-        );
+        let stopped = Arc::clone(&server.stopped);
+        let accepted = Arc::clone(&server.accepted);
+        let sent = Arc::clone(&server.sent);
         let handler = Arc::new(handler);
         thread::spawn(move || {
             for stream in listener.incoming() {
@@ -116,7 +114,8 @@ impl HttpServer {
                     return;
                 }
                 accepted.fetch_add(1, Ordering::SeqCst);
-                let (handler, sent) = (Arc::clone(&handler), Arc::clone(&sent));
+                let handler = Arc::clone(&handler);
+                let sent = Arc::clone(&sent);
                 thread::spawn(move || {
                     let mut stream = stream.unwrap();
                     handler(&mut stream, &sent);

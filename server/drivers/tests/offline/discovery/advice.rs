@@ -38,8 +38,10 @@ async fn replaces_plain_http_by_tls() {
     let dns = Dns::start().await;
     dns.host("member.cluster.test.");
     let is_plain = |observation: &Observation| {
-        let mut notes = observation.notes.iter();
-        notes.any(|note| matches!(note, Note::PlainHttp { .. }))
+        observation
+            .notes
+            .iter()
+            .any(|note| matches!(note, Note::PlainHttp { .. }))
     };
     let plain = format!("http://member.cluster.test:{}", port(&cluster, 1));
     let member = driver(&[&plain], with_resolver(&dns));

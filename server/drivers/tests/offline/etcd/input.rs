@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Instant};
 
-use quorate_drivers::{Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::connect;
 use quorate_model::{Answer, LeaderStatus, Observation, ReasonCode};
 use quorate_test_support::contract::{
     actions::transfer,

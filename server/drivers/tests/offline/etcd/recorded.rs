@@ -1,7 +1,8 @@
 //! The contract on recorded responses, and the outcome of each recorded response to a change.
 
 use quorate_domain::lag;
-use quorate_drivers::{Applied, Depth, connect};
+use quorate_driver_api::{Applied, Depth, PollContext};
+use quorate_drivers::connect;
 use quorate_model::{
     Action, Answer, Kind, LagSource, MemberId, Note, Observation, Verb, capability,
 };
@@ -60,9 +61,14 @@ async fn pulse_reads_status_of_each_member_and_progress_of_leader() {
         let complete = poll(&driver).await;
         for (depth, expected) in [(Depth::Pulse, [5, 0, 1]), (Depth::Evidence, [5, 1, 1])] {
             let skipped = replay.requests().len();
-            let pulse = driver.poll(depth, DEADLINE).await;
+            let pulse = driver.poll(depth, &PollContext::default(), DEADLINE).await;
             let requests = replay.requests().split_off(skipped);
-            let count = |line| requests.iter().filter(|it| it.line == line).count();
+            let count = |line| {
+                requests
+                    .iter()
+                    .filter(|request| request.line == line)
+                    .count()
+            };
             assert_eq!([STATUS, LIST, VARIABLES].map(count), expected, "{folder}");
             assert_eq!(pulse.membership, complete.membership);
             assert_eq!(claims(&pulse), claims(&complete));
@@ -171,7 +177,8 @@ async fn maps_recorded_change_responses_to_outcomes() {
     let accepted = ["promote", "transfer", "remove", "add-learner"];
     for folder in ALL {
         let replay = four_members(folder).await;
-        let (driver, dir) = (driver(&replay, "n1"), tempfile::tempdir().unwrap());
+        let driver = driver(&replay, "n1");
+        let dir = tempfile::tempdir().unwrap();
         poll(&driver).await;
         let reported = async |name: &str| {
             replay.change("n1", "POST /v3/cluster/member/promote", at(folder, name));
@@ -210,7 +217,8 @@ async fn maps_recorded_change_responses_to_outcomes() {
 async fn add_receipt_names_new_member() {
     for folder in ALL {
         let replay = four_members(folder).await;
-        let (driver, dir) = (driver(&replay, "n3"), tempfile::tempdir().unwrap());
+        let driver = driver(&replay, "n3");
+        let dir = tempfile::tempdir().unwrap();
         poll(&driver).await;
         replay.change(
             "n1",
@@ -233,7 +241,8 @@ async fn add_receipt_names_new_member() {
 async fn discards_truncated_snapshot() {
     for folder in ALL {
         let replay = four_members(folder).await;
-        let (driver, dir) = (driver(&replay, "n1"), tempfile::tempdir().unwrap());
+        let driver = driver(&replay, "n1");
+        let dir = tempfile::tempdir().unwrap();
         poll(&driver).await;
         let Applied::Accepted(receipt) = apply(&driver, Action::Snapshot, dir.path()).await else {
             panic!("no snapshot")
@@ -274,12 +283,12 @@ async fn sends_token_unchanged_and_password_once() {
         let requests = replay.requests();
         let logins = requests
             .iter()
-            .filter(|it| it.line.contains("authenticate"));
+            .filter(|request| request.line.contains("authenticate"));
         assert_eq!(logins.count(), 1);
         assert!(
             requests
                 .iter()
-                .any(|it| it.token.as_deref() == Some("REDACTED"))
+                .any(|request| request.token.as_deref() == Some("REDACTED"))
         );
         let dir = tempfile::tempdir().unwrap();
         replay.change("n1", "POST /v3/cluster/member/remove", at(folder, "remove"));
@@ -330,13 +339,16 @@ async fn check_reports_missing_access() {
 
 #[tokio::test]
 async fn reports_two_clusters_behind_one_address() {
-    let (old, new) = (four_members(OLD).await, four_members(NEW).await);
+    let old = four_members(OLD).await;
+    let new = four_members(NEW).await;
     let seeds = vec![old.address("n1"), old.address("n2"), new.address("n1")];
     let driver = connect(open(seeds)).unwrap();
     let observation = poll(&driver).await;
     let reported = |observation: &Observation| {
-        let mut notes = observation.notes.iter();
-        notes.any(|note| matches!(note, Note::TwoClusters { .. }))
+        observation
+            .notes
+            .iter()
+            .any(|note| matches!(note, Note::TwoClusters { .. }))
     };
     assert!(reported(&observation), "{:?}", observation.notes);
     assert_eq!(role(&observation, id(NEW, "n1")), None);

@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_domain::health::Lineage;
-use quorate_drivers::{Applied, Connection, Driver, clock, connect, discovery::MemberAddresses};
+use quorate_driver_api::{Applied, Depth, Driver, MemberAddresses, PollContext};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{ForcedRecovery, Member, NodeState, Note, Observation, RecoveryOperation};
 use quorate_test_support::contract::{
     checks::{DEADLINE, claims},
@@ -30,7 +31,8 @@ async fn adopt(driver: &Arc<dyn Driver>, addresses: Vec<String>) -> Applied {
 
 #[tokio::test]
 async fn adopted_cluster_lasts_although_old_seeds_respond() {
-    let (old, new) = (four_members(OLD).await, four_members(NEW).await);
+    let old = four_members(OLD).await;
+    let new = four_members(NEW).await;
     let first = driver(&old, "n1");
     let former_voters: Vec<Member> = poll(&first).await.membership.unwrap().members;
     let old_id = first.cluster_id();
@@ -44,10 +46,10 @@ async fn adopted_cluster_lasts_although_old_seeds_respond() {
 
     let mut addresses = MemberAddresses::default();
     addresses.learn(&observation);
-    let history = Lineage {
+    let lineage = Lineage {
         cluster_id: first.cluster_id(),
         recovery: Some(ForcedRecovery {
-            at: clock::now(),
+            at: quorate_clock::now(),
             former_voters,
             cluster_id: old_id,
             is_reversed: false,
@@ -56,8 +58,12 @@ async fn adopted_cluster_lasts_although_old_seeds_respond() {
     };
     old.mute("n3");
     let restarted = driver(&old, "n1");
-    restarted.recall(&history, &addresses);
-    let observation = poll(&restarted).await;
+    let context = PollContext {
+        lineage,
+        addresses,
+        ..PollContext::default()
+    };
+    let observation = restarted.poll(Depth::Complete, &context, DEADLINE).await;
     assert_eq!(claims(&observation), [id(NEW, "n1")]);
     assert_eq!(
         former_voter(&observation, &old.address("n2")),
@@ -75,7 +81,7 @@ async fn probe_never_sends_the_token_of_polls() {
     poll(&driver).await;
     let tokens = |skipped: usize| -> Vec<String> {
         let requests = replay.requests().into_iter().skip(skipped);
-        requests.filter_map(|it| it.token).collect()
+        requests.filter_map(|request| request.token).collect()
     };
     assert!(tokens(0).contains(&"REDACTED".to_owned()));
     replay.set_body("n1", SIGN_IN, r#"{"token":"fresh"}"#);
@@ -89,7 +95,7 @@ async fn probe_never_sends_the_token_of_polls() {
 }
 
 async fn why_not_verified(replay: &Replay) -> Option<String> {
-    let driver = connect(Connection {
+    let driver = connect(ConnectionSettings {
         change_timeout: Duration::from_secs(1),
         ..open(vec![replay.address("n1")])
     });

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::{Answer, Note, Observation};
 use quorate_test_support::contract::{
     checks::{DEADLINE, claims, report},
@@ -63,7 +63,8 @@ async fn openbao_invalid_response_affects_one_node() {
         let whole = body(name).to_string();
         whole[..whole.len() / 2].to_owned()
     };
-    let (health, leader) = ("health-standby", "sys-leader-at-standby");
+    let health = "health-standby";
+    let leader = "sys-leader-at-standby";
     let none = ["", "null", "[]", "<html>", "{\"data\":"].map(str::to_owned);
     let of_each = [
         (
@@ -198,7 +199,13 @@ async fn openbao_clocks_may_differ_by_hours() {
         let members = observation.progress.values();
         let minutes = |ms: u64| ms / 60_000;
         members
-            .map(|it| (it.last_index, it.healthy, it.last_contact_ms.map(minutes)))
+            .map(|progress| {
+                (
+                    progress.last_index,
+                    progress.healthy,
+                    progress.last_contact_ms.map(minutes),
+                )
+            })
             .collect()
     };
     assert_eq!(in_minutes(&observation), in_minutes(&before));

@@ -3,18 +3,16 @@
 use std::{fs, path::PathBuf, sync::Arc};
 
 use quorate_domain::health::Lineage;
+use quorate_driver_api::{Depth, Driver, PollContext};
 use quorate_drivers::{
-    Connection, Driver, clock, connect,
-    discovery::MemberAddresses,
+    ConnectionSettings, connect,
     openbao::{TokenLogin, TokenLoginMethod},
 };
 use quorate_model::{Action, ForcedRecovery, Kind, NodeState, Note, Observation};
-use quorate_test_support::{
-    contract::{
-        checks::{DEADLINE, assert_refused_with},
-        replay::{Replay, connection},
-    },
-    wait,
+use quorate_test_base::wait;
+use quorate_test_support::contract::{
+    checks::{DEADLINE, assert_refused_with},
+    replay::{Replay, connection},
 };
 use serde_json::json;
 use tempfile::TempDir;
@@ -31,13 +29,15 @@ const NO_PERMISSION: &str = r#"{"errors":["1 error occurred:\n\t* permission den
 struct Site {
     replay: Replay,
     driver: Arc<dyn Driver>,
+    context: PollContext,
     dir: TempDir,
 }
 
 impl Site {
     /// `cluster_id`: the one that Quorate knows from before.
     async fn start(cluster_id: Option<&str>) -> Self {
-        let (replay, dir) = (four_nodes().await, tempfile::tempdir().unwrap());
+        let replay = four_nodes().await;
+        let dir = tempfile::tempdir().unwrap();
         let file = |name: &str| -> PathBuf {
             fs::write(dir.path().join(name), format!("first-{name}\n")).unwrap();
             dir.path().join(name)
@@ -49,7 +49,7 @@ impl Site {
                 secret_id_file: file("secret"),
             },
         };
-        let driver = connect(Connection {
+        let driver = connect(ConnectionSettings {
             token: None,
             token_login: Some(login),
             cluster_id: cluster_id.map(str::to_owned),
@@ -58,6 +58,7 @@ impl Site {
         let site = Self {
             replay,
             driver: driver.unwrap(),
+            context: PollContext::default(),
             dir,
         };
         site.issue("first", 3_600);
@@ -86,17 +87,28 @@ impl Site {
 
     fn count(&self, line: &str) -> usize {
         let requests = self.replay.requests();
-        requests.iter().filter(|it| it.line == line).count()
+        requests
+            .iter()
+            .filter(|request| request.line == line)
+            .count()
     }
 
     async fn poll_until(&self, what: &str, holds: impl Fn(&Observation) -> bool) -> Observation {
-        wait::for_value(what, 30, || self.driver.observe(DEADLINE), holds).await
+        wait::for_value(
+            what,
+            30,
+            || self.driver.poll(Depth::Complete, &self.context, DEADLINE),
+            holds,
+        )
+        .await
     }
 
     async fn poll_until_it_uses(&self, token: &str) {
         let is_used = |_: &Observation| {
             let requests = self.replay.requests();
-            requests.iter().any(|it| it.token.as_deref() == Some(token))
+            requests
+                .iter()
+                .any(|request| request.token.as_deref() == Some(token))
         };
         self.poll_until("it uses the token", is_used).await;
     }
@@ -104,9 +116,13 @@ impl Site {
     /// Returns the last poll.
     async fn poll_often(&self) -> Observation {
         for _ in 0..10 {
-            self.driver.observe(DEADLINE).await;
+            self.driver
+                .poll(Depth::Complete, &self.context, DEADLINE)
+                .await;
         }
-        self.driver.observe(DEADLINE).await
+        self.driver
+            .poll(Depth::Complete, &self.context, DEADLINE)
+            .await
     }
 }
 
@@ -207,27 +223,30 @@ async fn only_a_recovery_logs_in_at_a_probed_leader() {
 
 #[tokio::test]
 async fn retired_leader_gets_no_credentials() {
-    let site = Site::logged_in().await;
+    let mut site = Site::logged_in().await;
     let mut former_voters = site.poll_often().await.membership.unwrap().members;
     former_voters.truncate(1);
     former_voters[0].api_address = Some(site.replay.address("n1"));
-    let history = Lineage {
+    let lineage = Lineage {
         recovery: Some(ForcedRecovery {
-            at: clock::now(),
+            at: quorate_clock::now(),
             former_voters,
             cluster_id: None,
             is_reversed: false,
         }),
         ..Lineage::default()
     };
-    site.driver.recall(&history, &MemberAddresses::default());
+    site.context.lineage = lineage;
     site.reply(CONFIGURATION, 403, INVALID_TOKEN);
     site.reply(LOOKUP, 403, INVALID_TOKEN);
     site.issue("second", 3_600);
     site.poll_until_it_uses("second").await;
     let requests = site.replay.requests();
-    let mut later = requests.iter().filter(|it| it.line == LOGIN).skip(1);
-    assert!(later.all(|it| it.node != "n1"));
+    let mut later = requests
+        .iter()
+        .filter(|request| request.line == LOGIN)
+        .skip(1);
+    assert!(later.all(|request| request.node != "n1"));
 }
 
 #[tokio::test]
@@ -247,7 +266,7 @@ async fn rejected_credentials_are_neither_repeated_nor_quoted() {
     let site = Site::start(None).await;
     let quoting = r#"{"errors":["invalid secret_id first-secret"]}"#;
     site.reply(LOGIN, 400, quoting);
-    site.poll_until("it fails", |it| failure(it).is_some())
+    site.poll_until("it fails", |observation| failure(observation).is_some())
         .await;
     let text = failure(&site.poll_often().await).unwrap();
     assert!(text.contains("invalid secret_id ***"), "{text}");
@@ -260,7 +279,7 @@ async fn missing_file_is_an_issue_until_it_is_written() {
     let site = Site::start(None).await;
     let file = site.dir.path().join("secret");
     fs::remove_file(&file).unwrap();
-    let failed = site.poll_until("it fails", |it| failure(it).is_some());
+    let failed = site.poll_until("it fails", |observation| failure(observation).is_some());
     let text = failure(&failed.await).unwrap();
     assert!(text.contains("cannot read secret_id_file"), "{text}");
     assert!(text.contains("Write the credential to this file"), "{text}");

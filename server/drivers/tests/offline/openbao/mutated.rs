@@ -3,7 +3,8 @@
 
 use std::sync::Arc;
 
-use quorate_drivers::{Depth, Driver, connect};
+use quorate_driver_api::{Depth, Driver, PollContext};
+use quorate_drivers::connect;
 use quorate_model::{
     ClusterView, IssueCode, Kind, Note, Observation, Unseal, UnsealProgress, Verdict,
 };
@@ -63,7 +64,7 @@ impl Recorded {
     }
 
     /// The view of a new driver while one response is changed.
-    async fn view_with(&self, (node, line): (&str, &str), response: Value) -> ClusterView {
+    async fn view_with(&self, node: &str, line: &str, response: Value) -> ClusterView {
         let driver = self.driver();
         // Only the first poll reads the permissions.
         if POLLED.contains(&(node, line)) {
@@ -77,8 +78,8 @@ impl Recorded {
     }
 
     /// The fields without which nothing proves that all voters follow one leader.
-    fn evidence(&self, request: (&str, &str)) -> &'static [&'static str] {
-        match request {
+    fn evidence(&self, node: &str, line: &str) -> &'static [&'static str] {
+        match (node, line) {
             (_, HEALTH) => &["/initialized", "/sealed"],
             ("n1", LEADER) => &["/ha_enabled", "/is_self"],
             (_, LEADER) => &["/ha_enabled"],
@@ -105,22 +106,26 @@ async fn assert_needs_evidence(kind: Kind, share: f64) {
     let mut random = StdRng::seed_from_u64(quorate_test_support::seed());
     let recorded = Recorded::start(kind).await;
     let mut needed = 0;
-    for request in POLLED {
-        let response = recorded.replay.response(request.0, request.1);
+    for (node, line) in POLLED {
+        let response = recorded.replay.response(node, line);
         for (field, body) in crate::evidence::mutations(&response["body"]) {
-            let is_within = |it: &&str| format!("{it}/").starts_with(&format!("{field}/"));
-            let is_evidence = recorded.evidence(request).iter().any(is_within);
+            let is_within = |path: &&str| format!("{path}/").starts_with(&format!("{field}/"));
+            let is_evidence = recorded.evidence(node, line).iter().any(is_within);
             needed += usize::from(is_evidence);
             if !is_evidence && !random.random_bool(share) {
                 continue;
             }
             let mut changed = response.clone();
             changed["body"] = body;
-            let view = recorded.view_with(request, changed).await;
+            let view = recorded.view_with(node, line, changed).await;
             if view.verdict == Verdict::Ok {
-                assert!(!is_evidence, "ok without {field} of {request:?}");
-                assert_eq!(view.leader.member, Some("n1".into()), "{request:?} {field}");
-                assert_eq!(view.quorum.participating, 3, "{request:?} {field}");
+                assert!(!is_evidence, "ok without {field} of {node} {line}");
+                assert_eq!(
+                    view.leader.member,
+                    Some("n1".into()),
+                    "{node} {line} {field}"
+                );
+                assert_eq!(view.quorum.participating, 3, "{node} {line} {field}");
             }
         }
     }
@@ -151,12 +156,12 @@ async fn unknown_errors_and_statuses_are_quoted_once() {
     const ERROR: &str = "the keyring has moved";
     for kind in [Kind::Openbao, Kind::Vault] {
         let recorded = Recorded::start(kind).await;
-        for request in POLLED
+        for (node, line) in POLLED
             .into_iter()
             .chain([("n1", CAPABILITIES), ("n1", HELP)])
         {
             let error = |status: u16| json!({ "status": status, "body": { "errors": [ERROR] } });
-            let mut other_status = recorded.replay.response(request.0, request.1);
+            let mut other_status = recorded.replay.response(node, line);
             other_status["status"] = json!(599);
             for (response, quote) in [
                 (error(500), ERROR),
@@ -164,9 +169,12 @@ async fn unknown_errors_and_statuses_are_quoted_once() {
                 (error(200), ERROR),
                 (other_status, "status 599"),
             ] {
-                let at = format!("{kind:?} {request:?} {}", response["status"]);
-                let view = recorded.view_with(request, response).await;
-                let quoting = view.issues.iter().filter(|it| it.text.contains(quote));
+                let at = format!("{kind:?} {node} {line} {}", response["status"]);
+                let view = recorded.view_with(node, line, response).await;
+                let quoting = view
+                    .issues
+                    .iter()
+                    .filter(|issue| issue.text.contains(quote));
                 assert_eq!(quoting.count(), 1, "{at}: {:#?}", view.issues);
                 assert_ne!(view.verdict, Verdict::Ok, "{at}");
             }
@@ -190,7 +198,7 @@ async fn redacted_facts_come_from_other_responses() {
     let driver = connect(connection(Kind::Vault, vec![replay.address("n1")])).unwrap();
     driver.observe(DEADLINE).await;
     for depth in [Depth::Complete, Depth::Pulse] {
-        let observation = driver.poll(depth, DEADLINE).await;
+        let observation = driver.poll(depth, &PollContext::default(), DEADLINE).await;
         let view = first_view_of(&observation);
         assert_eq!(view.verdict, Verdict::Ok, "{:#?}", view.issues);
         let says = report(&observation, "n2").says.as_ref().unwrap();
@@ -218,16 +226,20 @@ async fn rate_limited_path_is_not_read_again() {
     });
     for (node, line) in POLLED {
         let recorded = Recorded::start(Kind::Openbao).await;
-        let (replay, driver) = (&recorded.replay, recorded.driver());
+        let replay = &recorded.replay;
+        let driver = recorded.driver();
         driver.observe(DEADLINE).await;
         replay.set_response(node, line, limited.clone());
         driver.observe(DEADLINE).await;
         let skipped = replay.requests().len();
         let view = first_view_of(&driver.observe(DEADLINE).await);
         let mut sent = replay.requests().into_iter().skip(skipped);
-        assert!(!sent.any(|it| it.node == node && it.line == line), "{line}");
+        assert!(
+            !sent.any(|request| request.node == node && request.line == line),
+            "{line}"
+        );
         // The recorded policy lacks a permission.
-        let codes = view.issues.iter().map(|it| it.code);
+        let codes = view.issues.iter().map(|issue| issue.code);
         let codes = codes.filter(|code| *code != IssueCode::MissingPermission);
         let codes: Vec<IssueCode> = codes.collect();
         assert_eq!(codes, [IssueCode::RateLimited], "{node} {line}");
@@ -238,7 +250,8 @@ async fn rate_limited_path_is_not_read_again() {
 #[tokio::test]
 async fn pulse_shows_progress_of_unsealing() {
     let recorded = Recorded::start(Kind::Openbao).await;
-    let (replay, driver) = (&recorded.replay, recorded.driver());
+    let replay = &recorded.replay;
+    let driver = recorded.driver();
     replay.change("n2", HEALTH, "health-sealed");
     replay.change("n2", LEADER, "sys-leader-sealed");
     driver.observe(DEADLINE).await;
@@ -258,7 +271,9 @@ async fn pulse_shows_progress_of_unsealing() {
         } else {
             Unseal::Automatic
         });
-        let observation = driver.poll(Depth::Pulse, DEADLINE).await;
+        let observation = driver
+            .poll(Depth::Pulse, &PollContext::default(), DEADLINE)
+            .await;
         assert_eq!(progress(&observation), expected, "{seal}");
     }
 }

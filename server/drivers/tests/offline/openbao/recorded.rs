@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_drivers::{Applied, Depth};
+use quorate_driver_api::{Applied, Depth, PollContext};
 use quorate_model::{Action, Answer, Kind, Note, Role, Verb, capability};
 use quorate_test_support::contract::{
     checks::{self, DEADLINE, ExpectedCluster, apply, claims, report, role},
@@ -80,14 +80,15 @@ async fn pulse_sends_two_unlogged_requests_per_node() {
     // The details are recent, so evidence needs no request either.
     for depth in [Depth::Pulse, Depth::Evidence] {
         let skipped = replay.requests().len();
-        let pulse = driver.poll(depth, DEADLINE).await;
+        let pulse = driver.poll(depth, &PollContext::default(), DEADLINE).await;
         assert_eq!(replay.requests().len(), skipped + 8);
         assert_eq!(logged_requests(&replay, skipped), [""; 0]);
         assert_eq!(pulse.membership, complete.membership);
         assert_eq!(pulse.notes, complete.notes);
         assert_eq!(pulse.capabilities, complete.capabilities);
         for id in ["n1", "n2", "n3", "n4"] {
-            let (renewed, last) = (report(&pulse, id), report(&complete, id));
+            let renewed = report(&pulse, id);
+            let last = report(&complete, id);
             assert_eq!(renewed.says, last.says);
             assert_eq!(renewed.answer, last.answer);
             assert!(renewed.at > last.at, "{id}");
@@ -103,7 +104,9 @@ async fn pulse_with_a_change_becomes_complete() {
     driver.observe(DEADLINE).await;
     replay.change("n2", "GET /v1/sys/health", "health-sealed");
     let skipped = replay.requests().len();
-    let observation = driver.poll(Depth::Pulse, DEADLINE).await;
+    let observation = driver
+        .poll(Depth::Pulse, &PollContext::default(), DEADLINE)
+        .await;
     assert_eq!(report(&observation, "n2").answer, Answer::Sealed);
     let configuration = "n1 GET /v1/sys/storage/raft/configuration".to_owned();
     assert!(logged_requests(&replay, skipped).contains(&configuration));

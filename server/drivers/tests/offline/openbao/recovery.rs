@@ -2,15 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_drivers::{Applied, Connection, Driver, connect};
+use quorate_driver_api::{Applied, Driver};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Kind, NodeState, RecoveryOperation};
-use quorate_test_support::{
-    contract::{
-        checks::DEADLINE,
-        recovery::{recover, refusal_code},
-        replay::{Replay, connection},
-    },
-    ports, wait,
+use quorate_test_base::{ports, wait};
+use quorate_test_support::contract::{
+    checks::DEADLINE,
+    recovery::{recover, refusal_code},
+    replay::{Replay, connection},
 };
 
 use super::{driver, four_nodes};
@@ -34,7 +33,7 @@ async fn restorable() -> Replay {
 }
 
 fn with_timeout(replay: &Replay, change_timeout: Duration) -> Arc<dyn Driver> {
-    connect(Connection {
+    connect(ConnectionSettings {
         change_timeout,
         ..connection(Kind::Openbao, vec![replay.address("n1")])
     })
@@ -48,7 +47,10 @@ async fn restore(driver: &Arc<dyn Driver>, leader: &str) -> Applied {
 
 fn restores(replay: &Replay) -> usize {
     let requests = replay.requests();
-    requests.iter().filter(|it| it.line == RESTORE).count()
+    requests
+        .iter()
+        .filter(|request| request.line == RESTORE)
+        .count()
 }
 
 #[tokio::test]
@@ -155,7 +157,7 @@ async fn restore_reports_changed_autopilot_settings() {
     let driver = driver(&replay, "n1");
     let apply_snapshot = async {
         let count = || async { restores(&replay) };
-        wait::for_value("the snapshot arrives", 30, count, |it| *it > 0).await;
+        wait::for_value("the snapshot arrives", 30, count, |count| *count > 0).await;
         let mut settings = replay.response("n1", AUTOPILOT);
         settings["body"]["data"]["min_quorum"] = 3.into();
         replay.set_response("n1", AUTOPILOT, settings);
@@ -192,7 +194,7 @@ async fn refused_restore_is_not_forced() {
         replay
             .requests()
             .iter()
-            .all(|it| !it.line.contains("force"))
+            .all(|request| !request.line.contains("force"))
     );
 }
 

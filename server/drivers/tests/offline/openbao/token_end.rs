@@ -1,6 +1,7 @@
 //! The long renewal that finds the end of a stored token.
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::{Driver, PollContext};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::Kind;
 use quorate_test_support::contract::replay::{Replay, connection};
 use serde_json::json;
@@ -17,7 +18,7 @@ async fn renewals(replay: &Replay, driver: &dyn Driver, ttl: u64, status: u16) -
     replay.set_body("n1", "GET /v1/auth/token/lookup-self", &token.to_string());
     replay.set_reply("n1", RENEW, status, r#"{"auth":{"lease_duration":3600}}"#);
     let earlier = replay.requests().len();
-    driver.diagnose().await;
+    driver.diagnose(&PollContext::default()).await;
     let requests = replay.requests();
     requests
         .iter()
@@ -43,7 +44,7 @@ async fn extended_token_is_set_back_by_a_later_check() {
 #[tokio::test]
 async fn read_only_makes_only_ordinary_renewals() {
     let replay = four_nodes().await;
-    let read_only = Connection {
+    let read_only = ConnectionSettings {
         read_only: true,
         ..connection(Kind::Openbao, vec![replay.address("n1")])
     };

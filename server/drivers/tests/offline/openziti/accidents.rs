@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_domain::change::preview;
-use quorate_drivers::Applied;
+use quorate_driver_api::Applied;
 use quorate_model::{IssueCode, Level, MemberState, Note, ReasonCode, Role};
 use quorate_test_support::{
     contract::{
@@ -129,7 +129,7 @@ async fn accident_36_sends_changes_to_leader_only() {
     assert!(matches!(outcome, Applied::Accepted(_)), "{outcome:?}");
     // A step for the old leader is not sent to it, because it would forward the step.
     let step = quorate_domain::change::prepare(&view, &remove("n4")).step;
-    let place = quorate_drivers::SnapshotTarget::new("/nonexistent/x".into());
+    let place = quorate_driver_api::SnapshotTarget::new("/nonexistent/x".into());
     let Applied::Refused { code, .. } = fixture.driver.apply(&step, &place).await else {
         panic!("it was sent")
     };
@@ -152,7 +152,7 @@ async fn add_through_follower(fixture: &Fixture, new_member: &str) -> u16 {
         .build()
         .unwrap();
     let url = fixture.cluster.url("n3");
-    let (username, password) = openziti::ADMINISTRATOR;
+    let openziti::UserPassword { username, password } = openziti::ADMINISTRATOR;
     let session: serde_json::Value = http
         .post(format!(
             "{url}/edge/management/v1/authenticate?method=password"
@@ -203,7 +203,7 @@ async fn accident_37_rejects_promotion_of_unconfirmed_member() {
     assert!(
         view.issues
             .iter()
-            .any(|it| it.code == IssueCode::MemberUnconfirmed)
+            .any(|issue| issue.code == IssueCode::MemberUnconfirmed)
     );
     let checks = fixture.checks(&promote("n5")).await;
     assert!(

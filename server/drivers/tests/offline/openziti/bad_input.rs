@@ -8,7 +8,8 @@ use std::{
     thread,
 };
 
-use quorate_drivers::{Connection, connect};
+use quorate_driver_api::PollContext;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Answer, Kind, Note};
 use quorate_test_support::{
     contract::checks::report,
@@ -32,7 +33,8 @@ fn pages(
     let answer = Arc::new(answer);
     thread::spawn(move || {
         for stream in listener.incoming() {
-            let (answer, otherwise) = (Arc::clone(&answer), otherwise.clone());
+            let answer = Arc::clone(&answer);
+            let otherwise = otherwise.clone();
             thread::spawn(move || {
                 let mut stream = stream.unwrap();
                 let mut head = [0_u8; 4096];
@@ -51,11 +53,11 @@ fn pages(
     address
 }
 
-fn connection(seeds: Vec<String>) -> Connection {
-    Connection {
+fn connection(seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         login: Some(login(ADMINISTRATOR)),
         change_timeout: std::time::Duration::from_secs(1),
-        ..Connection::new("ziti", Kind::Openziti, seeds)
+        ..ConnectionSettings::new("ziti", Kind::Openziti, seeds)
     }
 }
 
@@ -76,7 +78,11 @@ async fn unexpected_response_does_not_crash() {
         assert!(observation.membership.is_none(), "{body}");
         assert!(!observation.nodes[0].answered(), "{body}: {observation:#?}");
         assert!(
-            driver.diagnose().await.iter().any(|line| !line.ok),
+            driver
+                .diagnose(&PollContext::default())
+                .await
+                .iter()
+                .any(|line| !line.ok),
             "{body}"
         );
     }

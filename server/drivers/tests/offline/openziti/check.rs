@@ -1,19 +1,21 @@
 //! `quorate check` names each cause in one line.
 
-use quorate_drivers::{Connection, Diagnosis, connect};
+use quorate_driver_api::{Diagnosis, PollContext};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Kind, Secret};
-use quorate_test_support::{
-    openziti::{NOBODY, Shape, StandIn, login},
-    ports,
-};
+use quorate_test_base::ports;
+use quorate_test_support::openziti::{NOBODY, Shape, StandIn, UserPassword, login};
 
-async fn problems(connection: Connection) -> Vec<Diagnosis> {
-    let lines = connect(connection).unwrap().diagnose().await;
+async fn problems(connection: ConnectionSettings) -> Vec<Diagnosis> {
+    let lines = connect(connection)
+        .unwrap()
+        .diagnose(&PollContext::default())
+        .await;
     lines.into_iter().filter(|line| !line.ok).collect()
 }
 
 /// Expects exactly one problem, with this code and a hint.
-async fn expect_one_problem(connection: Connection, code: &str) -> Diagnosis {
+async fn expect_one_problem(connection: ConnectionSettings, code: &str) -> Diagnosis {
     let found = problems(connection).await;
     assert_eq!(found.len(), 1, "{found:#?}");
     assert_eq!(found[0].code, code, "{found:#?}");
@@ -35,7 +37,10 @@ async fn check_names_wrong_password_once() {
     for shape in [Shape::of_1_6(), Shape::of_1_6_with_oidc(), Shape::default()] {
         let cluster = StandIn::start(shape).await;
         let mut connection = cluster.connection(&["n1", "n2", "n3"]);
-        connection.login = Some(login(("quorate", "wrong")));
+        connection.login = Some(login(UserPassword {
+            username: "quorate",
+            password: "wrong",
+        }));
         let line = expect_one_problem(connection, "sign-in-refused").await;
         assert!(line.hint.unwrap().contains("password_file"));
     }

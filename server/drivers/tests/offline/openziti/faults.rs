@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_drivers::Applied;
+use quorate_driver_api::Applied;
 use quorate_model::{Answer, LeaderStatus, Note, ReasonCode, Role};
 use quorate_test_support::{
     contract::{
@@ -82,7 +82,7 @@ async fn poll_resolves_outcome_after_leader_freezes() {
     let step = quorate_domain::change::prepare(&view, &add(new_member)).step;
     // It confirms its leadership and then freezes during the change.
     fixture.cluster.simulation.state().node_mut("n1").slow = Duration::from_millis(250);
-    let place = quorate_drivers::SnapshotTarget::new("/nonexistent/x".into());
+    let place = quorate_driver_api::SnapshotTarget::new("/nonexistent/x".into());
     let (outcome, ()) = tokio::join!(fixture.driver.apply(&step, &place), async {
         tokio::time::sleep(Duration::from_millis(400)).await;
         fixture.cluster.freeze("n1");

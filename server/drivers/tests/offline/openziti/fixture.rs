@@ -8,15 +8,14 @@ use quorate_domain::{
     preflight,
     view::render,
 };
-use quorate_drivers::{Applied, Connection, Driver, SnapshotTarget, connect};
+use quorate_driver_api::{Applied, Driver, SnapshotTarget};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{
     Action, Check, ClusterName, ClusterView, HostCommands, Kind, Level, Observation, OpenWork,
     ReasonCode, Registration, Thresholds,
 };
-use quorate_test_support::{
-    openziti::{Shape, StandIn},
-    wait,
-};
+use quorate_test_base::wait;
+use quorate_test_support::openziti::{Shape, StandIn};
 
 pub const DEADLINE: Duration = Duration::from_millis(1_500);
 
@@ -31,7 +30,7 @@ impl Fixture {
     }
 
     /// Like `start`, with a connection that `change` modifies.
-    pub async fn start_with(shape: Shape, change: impl FnOnce(&mut Connection)) -> Self {
+    pub async fn start_with(shape: Shape, change: impl FnOnce(&mut ConnectionSettings)) -> Self {
         let cluster = StandIn::start(shape).await;
         let mut connection = cluster.connection(&["n1"]);
         change(&mut connection);

@@ -1,6 +1,6 @@
 //! Snapshots and integrity checks.
 
-use quorate_drivers::Applied;
+use quorate_driver_api::Applied;
 use quorate_model::{Action, Note};
 use quorate_test_support::openziti::{OneTimeFault, Shape};
 

@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::Observation;
 use quorate_test_support::openziti::{Shape, StandIn};
 use serde_json::{Value, json};
@@ -30,7 +31,7 @@ async fn start() -> StandIn {
 }
 
 fn driver(cluster: &StandIn) -> Arc<dyn Driver> {
-    connect(Connection {
+    connect(ConnectionSettings {
         status_timeout: TIMEOUT,
         ..cluster.connection(ALL)
     })
@@ -53,8 +54,9 @@ async fn poll_until_ok(driver: &Arc<dyn Driver>) {
 /// The last response of one of the controllers `ids` at `path`.
 fn last_response(cluster: &StandIn, ids: &[&str], path: &str) -> Value {
     let mut exchanges = cluster.exchanges().into_iter().rev();
-    let last =
-        exchanges.find(|it| ids.contains(&it.node.as_str()) && it.path == path && it.status == 200);
+    let last = exchanges.find(|exchange| {
+        ids.contains(&exchange.node.as_str()) && exchange.path == path && exchange.status == 200
+    });
     serde_json::from_slice(&last.unwrap().answer).unwrap()
 }
 
@@ -62,8 +64,10 @@ fn last_response(cluster: &StandIn, ids: &[&str], path: &str) -> Value {
 async fn poll_with(
     cluster: &StandIn,
     driver: &Arc<dyn Driver>,
-    (ids, path): (&[&str], &str),
-    response: (u16, Value),
+    ids: &[&str],
+    path: &str,
+    status: u16,
+    body: Value,
 ) -> Observation {
     let replace = |replaced: Option<(String, (u16, Value))>| {
         let mut state = cluster.simulation.state();
@@ -71,7 +75,7 @@ async fn poll_with(
             state.node_mut(id).replaced_response.clone_from(&replaced);
         }
     };
-    replace(Some((path.to_owned(), response)));
+    replace(Some((path.to_owned(), (status, body))));
     // The first poll of a driver may end before it knows all addresses.
     driver.observe(TIMEOUT).await;
     let observation = driver.observe(TIMEOUT).await;
@@ -88,7 +92,7 @@ async fn assert_needs_member_list(id: &str, position: usize) {
     let mut evidence = own.map(|key| format!("/data/{position}/{key}")).to_vec();
     evidence.extend(["/data", "/data/0/id", "/data/0/leader"].map(str::to_owned));
     for (field, body) in mutations(&last_response(&cluster, &[id], LIST)) {
-        let observation = poll_with(&cluster, &driver, (&[id], LIST), (200, body.clone())).await;
+        let observation = poll_with(&cluster, &driver, &[id], LIST, 200, body.clone()).await;
         let is_ok = is_ok(&observation);
         assert!(
             !(is_ok && evidence.contains(&field)),
@@ -116,7 +120,7 @@ async fn names_missing_index_of_controller() {
     // Now that all addresses are known, each controller is inspected only for itself.
     driver.observe(TIMEOUT).await;
     for (field, body) in mutations(&last_response(&cluster, FOLLOWER, INSPECTIONS)) {
-        let observation = poll_with(&cluster, &driver, (FOLLOWER, INSPECTIONS), (200, body)).await;
+        let observation = poll_with(&cluster, &driver, FOLLOWER, INSPECTIONS, 200, body).await;
         assert!(is_ok(&observation), "{field}: {observation:#?}");
         let is_needed = field.starts_with("/values") && !field.ends_with("/timeline");
         assert_eq!(names_missing_evidence(&observation), is_needed, "{field}");
@@ -132,7 +136,7 @@ async fn names_missing_integrity_result() {
     for (field, body) in mutations(&last_response(&cluster, ALL, INTEGRITY)) {
         // A driver reads the result only twice a minute.
         let driver = driver(&cluster);
-        let observation = poll_with(&cluster, &driver, (ALL, INTEGRITY), (200, body)).await;
+        let observation = poll_with(&cluster, &driver, ALL, INTEGRITY, 200, body).await;
         assert!(is_ok(&observation), "{field}: {observation:#?}");
         let is_needed = ["/data", "/data/inProgress"].contains(&field.as_str());
         assert!(
@@ -147,7 +151,7 @@ async fn quotes_unknown_error_of_each_openziti_call() {
     let cluster = start().await;
     let problem = json!({ "error": { "code": "NEW", "message": UNKNOWN_ERROR } });
     let failed = json!({ "success": false, "errors": [format!("n2: {UNKNOWN_ERROR}")] });
-    for (at, response) in [
+    for ((ids, path), (status, body)) in [
         ((FOLLOWER, LIST), (500, problem.clone())),
         ((FOLLOWER, LIST), (409, problem.clone())),
         ((FOLLOWER, INSPECTIONS), (500, problem.clone())),
@@ -156,7 +160,7 @@ async fn quotes_unknown_error_of_each_openziti_call() {
         ((ALL, ADDRESSES), (500, problem)),
     ] {
         let driver = driver(&cluster);
-        let observation = poll_with(&cluster, &driver, at, response).await;
+        let observation = poll_with(&cluster, &driver, ids, path, status, body).await;
         assert_quoted(&observation, UNKNOWN_ERROR);
         poll_until_ok(&driver).await;
     }

@@ -1,6 +1,7 @@
 //! Compares the driver's calls and the stand-in's responses with upstream's API description: every
 //! field must exist there with the same type.
 
+use quorate_driver_api::PollContext;
 use quorate_model::Action;
 use quorate_test_support::{
     contract::{
@@ -96,7 +97,7 @@ async fn call_everything(fixture: &mut Fixture) {
         .cluster
         .inject_fault("n2", OneTimeFault::TimesOutAfterwards);
     fixture.apply(remove("n5")).await;
-    fixture.driver.diagnose().await;
+    fixture.driver.diagnose(&PollContext::default()).await;
 }
 
 #[tokio::test]
@@ -119,7 +120,10 @@ async fn calls_match_upstream_api_description() {
             "/inspections",
         ] {
             let called = fixture.cluster.exchanges();
-            assert!(called.iter().any(|it| it.path.ends_with(path)), "{path}");
+            assert!(
+                called.iter().any(|exchange| exchange.path.ends_with(path)),
+                "{path}"
+            );
         }
     }
 }
@@ -131,7 +135,7 @@ async fn detects_undescribed_calls() {
     let listed = fixture.cluster.exchanges();
     let good = listed
         .iter()
-        .find(|it| it.path.ends_with("list-members") && it.status == 200)
+        .find(|exchange| exchange.path.ends_with("list-members") && exchange.status == 200)
         .unwrap();
     assert_eq!(differences(&description, good), [""; 0]);
     let changed = |from: &str, to: &str| {

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_drivers::{Applied, SnapshotTarget};
+use quorate_driver_api::{Applied, SnapshotTarget};
 use quorate_model::{Action, Level, ReasonCode};
 use quorate_test_support::{
     contract::{
@@ -51,7 +51,10 @@ async fn assert_report_matches(fixture: &Fixture, what: &str) {
     };
     fixture
         .observe_until(what, |observation| {
-            let reported = observation.membership.iter().flat_map(|it| &it.members);
+            let reported = observation
+                .membership
+                .iter()
+                .flat_map(|membership| &membership.members);
             let reported: Vec<(String, bool)> = reported
                 .map(|member| (member.id.0.clone(), member.role.votes()))
                 .collect();

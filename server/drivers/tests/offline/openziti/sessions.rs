@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use quorate_drivers::connect;
 use quorate_model::{Answer, Secret};
+use quorate_test_base::wait;
 use quorate_test_support::{
     contract::checks::report,
-    openziti::{self, NOBODY, Shape, StandIn, login},
-    wait,
+    openziti,
+    openziti::{NOBODY, Shape, StandIn, UserPassword, login},
 };
 
 use super::fixture::{DEADLINE, Fixture, add};
@@ -108,7 +109,10 @@ async fn renews_expired_session_once() {
 async fn does_not_retry_rejected_password_each_poll() {
     let cluster = StandIn::start(Shape::default()).await;
     let mut connection = cluster.connection(&["n1"]);
-    connection.login = Some(login(("quorate", "wrong")));
+    connection.login = Some(login(UserPassword {
+        username: "quorate",
+        password: "wrong",
+    }));
     let driver = connect(connection).unwrap();
     for _ in 0..5 {
         let observation = driver.observe(DEADLINE).await;
@@ -156,7 +160,7 @@ async fn new_member_without_identities_is_denied() {
 #[tokio::test]
 async fn never_shows_or_stores_password() {
     let fixture = Fixture::start(Shape::default()).await;
-    let (_, password) = openziti::ADMINISTRATOR;
+    let password = openziti::ADMINISTRATOR.password;
     let observation = format!("{:?}", fixture.poll().await);
     assert!(!observation.contains(password));
     let outcome = fixture.apply(add(fixture.cluster.address("n5"))).await;

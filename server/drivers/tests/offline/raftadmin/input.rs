@@ -8,14 +8,14 @@ use std::{
 };
 
 use prost::Message;
-use quorate_drivers::{Connection, connect};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Answer as NodeAnswer, Note, Secret};
+use quorate_test_base::ports;
 use quorate_test_support::{
     contract::{
         checks::{claims, report, role},
         raftadmin::{POLL_TIMEOUT, assert_cause, connection, connection_for_busy_machine},
     },
-    ports,
     raftadmin::stand_in::{
         Answer, Configuration, Named, RecordedCluster, Server, StandIn, Stats, message,
     },
@@ -84,7 +84,7 @@ async fn check_names_cause_of_wrong_port() {
 
 #[test]
 fn rejects_invalid_certificates_at_once() {
-    let connection = Connection {
+    let connection = ConnectionSettings {
         client_pem: Some(Secret::new("not a certificate")),
         ..connection(vec!["https://127.0.0.1:1".to_owned()])
     };
@@ -227,10 +227,8 @@ async fn reports_false_leadership_claims() {
 
 #[tokio::test]
 async fn reports_two_raftadmin_clusters_without_mixing() {
-    let (ours, theirs) = (
-        RecordedCluster::start().await,
-        RecordedCluster::start().await,
-    );
+    let ours = RecordedCluster::start().await;
+    let theirs = RecordedCluster::start().await;
     let driver = driver(ours.seeds(&["a"]));
     driver.observe(POLL_TIMEOUT).await;
     let c = &ours.nodes["c"];
@@ -267,7 +265,7 @@ async fn reports_two_raftadmin_clusters_without_mixing() {
 async fn ignores_response_of_shared_address() {
     let recorded = RecordedCluster::start().await;
     let port = recorded.nodes["a"].address.rsplit(':').next().unwrap();
-    let connection = Connection {
+    let connection = ConnectionSettings {
         api_address_pattern: Some(format!("http://{{host}}:{port}")),
         ..connection_for_busy_machine(recorded.seeds(&["a"]))
     };

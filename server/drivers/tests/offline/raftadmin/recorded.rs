@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use prost::Message;
-use quorate_drivers::{Applied, Driver, connect};
+use quorate_driver_api::{Applied, Driver};
+use quorate_drivers::connect;
 use quorate_model::{Action, Answer as NodeAnswer, Kind, Note};
 use quorate_test_support::{
     contract::{
@@ -69,7 +70,8 @@ async fn reports_nodes_outside_and_without_quorum() {
     let recorded = RecordedCluster::start().await;
     let driver = driver(recorded.seeds(&["a"]));
     driver.observe(POLL_TIMEOUT).await;
-    let (a, d) = (&recorded.nodes["a"], &recorded.nodes["d"]);
+    let a = &recorded.nodes["a"];
+    let d = &recorded.nodes["d"];
     a.answer("Stats", Answer::Message(message("stats-no-quorum")));
     a.answer("Leader", Answer::Message(Vec::new()));
     d.answer("Stats", Answer::Message(message("stats-outside")));
@@ -112,7 +114,8 @@ async fn voter_that_lacks_committed_entries_is_not_proven() {
         recorded.nodes[member].answer("Stats", Answer::Message(stats.encode_to_vec()));
     }
     let driver = driver(recorded.seeds(&["a"]));
-    let (voters, deadline) = ([id("b"), id("c")], Duration::from_secs(3));
+    let voters = [id("b"), id("c")];
+    let deadline = Duration::from_secs(3);
     let proven = driver.confirm_replication(&voters, deadline).await;
     assert_eq!(proven, Some(vec![id("b")]));
 
@@ -294,7 +297,7 @@ async fn sends_change_with_configuration_index_only() {
     };
     assert_ne!(observation.membership.unwrap().revision, step.revision);
     let before = recorded.nodes["a"].called("Await");
-    let place = quorate_drivers::SnapshotTarget::new("unused".into());
+    let place = quorate_driver_api::SnapshotTarget::new("unused".into());
     match driver.apply(&step, &place).await {
         Applied::Refused { code, .. } => assert_eq!(code, "membership-changed"),
         other => panic!("{other:?}"),

@@ -9,15 +9,16 @@ fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-fn lease(duration: u64, is_renewable: bool) -> Lease {
+fn lease(duration: u64) -> Lease {
     Lease {
         duration: seconds(duration),
-        is_renewable,
+        is_renewable: true,
     }
 }
 
 fn logged_in(lease: Lease) -> (LoginState, Instant) {
-    let (mut state, now) = (LoginState::default(), Instant::now());
+    let mut state = LoginState::default();
+    let now = Instant::now();
     assert_eq!(state.need(now), Some(Need::Login));
     state.record_login(Secret::new("token"), lease, now);
     (state, now)
@@ -26,13 +27,34 @@ fn logged_in(lease: Lease) -> (LoginState, Instant) {
 #[test]
 fn acts_at_half_of_the_lifetime() {
     for (lease, after, expected) in [
-        (lease(60, true), 29, None),
-        (lease(60, true), 30, Some(Need::Renewal)),
-        (lease(60, true), 60, Some(Need::Login)),
+        (lease(60), 29, None),
+        (lease(60), 30, Some(Need::Renewal)),
+        (lease(60), 60, Some(Need::Login)),
         // A batch token.
-        (lease(60, false), 29, None),
-        (lease(60, false), 30, Some(Need::Login)),
-        (lease(0, false), 1_000_000, None),
+        (
+            Lease {
+                is_renewable: false,
+                ..lease(60)
+            },
+            29,
+            None,
+        ),
+        (
+            Lease {
+                is_renewable: false,
+                ..lease(60)
+            },
+            30,
+            Some(Need::Login),
+        ),
+        (
+            Lease {
+                is_renewable: false,
+                ..lease(0)
+            },
+            1_000_000,
+            None,
+        ),
     ] {
         let (state, start) = logged_in(lease);
         let need = state.need(start + seconds(after));
@@ -42,11 +64,11 @@ fn acts_at_half_of_the_lifetime() {
 
 #[test]
 fn logs_in_before_the_maximum_ttl() {
-    let (mut state, start) = logged_in(lease(60, true));
-    state.record_renewal(lease(60, true), start + seconds(30));
+    let (mut state, start) = logged_in(lease(60));
+    state.record_renewal(lease(60), start + seconds(30));
     assert_eq!(state.need(start + seconds(59)), None);
     assert_eq!(state.need(start + seconds(60)), Some(Need::Renewal));
-    state.record_renewal(lease(40, true), start + seconds(60));
+    state.record_renewal(lease(40), start + seconds(60));
     assert_eq!(state.need(start + seconds(69)), None);
     assert_eq!(state.need(start + seconds(70)), Some(Need::Login));
     assert!(state.has_valid_token(start + seconds(99)));
@@ -54,14 +76,14 @@ fn logs_in_before_the_maximum_ttl() {
 
 #[test]
 fn logs_in_after_a_refused_renewal() {
-    let (mut state, start) = logged_in(lease(60, true));
+    let (mut state, start) = logged_in(lease(60));
     state.record_refused_renewal();
     assert_eq!(state.need(start + seconds(30)), Some(Need::Login));
 }
 
 #[test]
 fn renewal_is_repeated_after_an_error_while_time_is_left() {
-    let (mut state, start) = logged_in(lease(60, true));
+    let (mut state, start) = logged_in(lease(60));
     state.record_renewal_error(start + seconds(30));
     assert!(state.is_paused(start + seconds(30)));
     assert_eq!(state.need(start + seconds(31)), Some(Need::Renewal));
@@ -73,7 +95,7 @@ fn renewal_is_repeated_after_an_error_while_time_is_left() {
 
 #[test]
 fn outage_keeps_the_token_and_is_no_failure() {
-    let (mut state, start) = logged_in(lease(60, true));
+    let (mut state, start) = logged_in(lease(60));
     for second in 30..600 {
         let now = start + seconds(second);
         assert!(state.may_log_in(FIRST, now));
@@ -86,7 +108,8 @@ fn outage_keeps_the_token_and_is_no_failure() {
 
 /// The seconds of one day at which Quorate sends credentials that the cluster rejects.
 fn rejected_attempts(has_lockout: bool) -> Vec<u64> {
-    let (mut state, start) = (LoginState::default(), Instant::now());
+    let mut state = LoginState::default();
+    let start = Instant::now();
     let mut attempts = Vec::new();
     for second in 0..86_400 {
         let now = start + seconds(second);
@@ -102,12 +125,17 @@ fn rejected_attempts(has_lockout: bool) -> Vec<u64> {
 fn wrong_secret_id_never_causes_a_lockout() {
     let attempts = rejected_attempts(true);
     assert_eq!(attempts[..3], [0, 30, 990]);
-    assert!(attempts[1..].windows(2).all(|it| it[1] - it[0] > 15 * 60));
+    assert!(
+        attempts[1..]
+            .windows(2)
+            .all(|pair| pair[1] - pair[0] > 15 * 60)
+    );
 }
 
 #[test]
 fn changing_secret_ids_never_cause_a_lockout() {
-    let (mut state, start) = (LoginState::default(), Instant::now());
+    let mut state = LoginState::default();
+    let start = Instant::now();
     let mut attempts = Vec::new();
     for minute in 0..24_u8 {
         let now = start + seconds(60 * u64::from(minute));
@@ -126,18 +154,20 @@ fn other_methods_try_again_each_minute() {
 
 #[test]
 fn changed_credentials_need_not_wait() {
-    let (mut state, now) = (LoginState::default(), Instant::now());
+    let mut state = LoginState::default();
+    let now = Instant::now();
     state.record_rejection("wrong".to_owned(), FIRST, true, now);
     assert_eq!(state.failure(now), Some(Failure::Rejected("wrong".into())));
     assert!(!state.may_log_in(FIRST, now));
     assert!(state.may_log_in(SECOND, now));
-    state.record_login(Secret::new("token"), lease(60, true), now);
+    state.record_login(Secret::new("token"), lease(60), now);
     assert_eq!(state.failure(now), None);
 }
 
 #[test]
 fn only_a_repeated_error_is_a_failure() {
-    let (mut state, now) = (LoginState::default(), Instant::now());
+    let mut state = LoginState::default();
+    let now = Instant::now();
     state.record_error("late".to_owned(), FIRST, now);
     assert_eq!(state.failure(now), None);
     state.record_error("late".to_owned(), FIRST, now);
@@ -146,17 +176,17 @@ fn only_a_repeated_error_is_a_failure() {
 
 #[test]
 fn tokens_that_end_early_slow_logins_down() {
-    let (mut state, now) = logged_in(lease(3_600, true));
+    let (mut state, now) = logged_in(lease(3_600));
     for _ in 0..2 {
         state.record_rejected_token(now);
         assert_eq!(state.need(now), Some(Need::Login));
         assert!(state.may_log_in(FIRST, now));
         assert_eq!(state.failure(now), None);
-        state.record_login(Secret::new("next"), lease(3_600, true), now);
+        state.record_login(Secret::new("next"), lease(3_600), now);
     }
     state.record_rejected_token(now);
     assert!(!state.may_log_in(SECOND, now));
     assert_eq!(state.failure(now), Some(Failure::TokensEndEarly));
-    state.record_login(Secret::new("lasts"), lease(3_600, true), now);
+    state.record_login(Secret::new("lasts"), lease(3_600), now);
     assert_eq!(state.failure(now + EARLY), None);
 }

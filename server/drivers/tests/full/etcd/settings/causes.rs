@@ -2,12 +2,18 @@
 
 use std::time::Duration;
 
-use quorate_drivers::{Connection, connect};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{ClusterView, IssueCode, Kind, Thresholds};
 use quorate_test_support::etcd::{self, Shape, Version};
 use serde_json::json;
 
-use super::{PASSWORD, certificates::Signed, connection, operator::Operator, with_password};
+use super::{
+    PASSWORD,
+    certificates::{ClientCertificates, Signed},
+    connection,
+    operator::Operator,
+    with_password,
+};
 use crate::watched_cluster::WatchedCluster;
 
 #[tokio::test]
@@ -155,7 +161,7 @@ async fn cause_etcd_user_without_role_root() {
 }
 
 /// The first issue names the cause.
-async fn assert_wrong_seed(connection: Connection, cause: &str) {
+async fn assert_wrong_seed(connection: ConnectionSettings, cause: &str) {
     let mut operator = Operator::new(connection);
     let issue = operator.first_issue(IssueCode::NobodyAnswers).await;
     let text = issue.text;
@@ -166,7 +172,7 @@ async fn assert_wrong_seed(connection: Connection, cause: &str) {
 async fn cause_etcd_peer_port_as_seed() {
     let cluster = etcd::start(Shape::default()).await;
     let seed = vec![cluster.node("n1").peer.clone()];
-    let wrong = Connection::new("real", Kind::Etcd, seed);
+    let wrong = ConnectionSettings::new("real", Kind::Etcd, seed);
     assert_wrong_seed(wrong, "is the peer port; use the client port").await;
     let mut operator = Operator::new(connection(&cluster));
     operator.until_healthy().await;
@@ -175,8 +181,8 @@ async fn cause_etcd_peer_port_as_seed() {
 #[tokio::test]
 async fn cause_http_seed_of_etcd_with_tls() {
     let signed = Signed::new();
-    let cluster = etcd::start(signed.shape(false)).await;
-    let seeds = |scheme: &str| Connection {
+    let cluster = etcd::start(signed.shape(ClientCertificates::Ignored)).await;
+    let seeds = |scheme: &str| ConnectionSettings {
         seeds: vec![cluster.node("n1").client.replace("https", scheme)],
         ca_pem: Some(signed.authority.clone().into_bytes()),
         ..connection(&cluster)
@@ -190,8 +196,8 @@ async fn cause_http_seed_of_etcd_with_tls() {
 async fn d1_cause_expired_etcd_certificate() {
     let mut signed = Signed::new();
     signed.renew(Some(Duration::from_secs(2 * 24 * 3_600 + 600)));
-    let cluster = etcd::start(signed.shape(false)).await;
-    let mut operator = Operator::new(Connection {
+    let cluster = etcd::start(signed.shape(ClientCertificates::Ignored)).await;
+    let mut operator = Operator::new(ConnectionSettings {
         ca_pem: Some(signed.authority.clone().into_bytes()),
         ..connection(&cluster)
     });

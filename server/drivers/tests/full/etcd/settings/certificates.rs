@@ -18,6 +18,13 @@ pub struct Signed {
     files: tempfile::TempDir,
 }
 
+/// Whether the members ask clients for a certificate.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum ClientCertificates {
+    Required,
+    Ignored,
+}
+
 impl Signed {
     /// A certificate that does not expire.
     pub fn new() -> Self {
@@ -61,7 +68,7 @@ impl Signed {
         format!("{}\n{}", self.certificate, self.key)
     }
 
-    pub fn shape(&self, for_clients: bool) -> Shape {
+    pub fn shape(&self, client_certificates: ClientCertificates) -> Shape {
         let path = |name: &str| self.files.path().join(name).to_str().unwrap().to_owned();
         let mut options = vec![
             "--cert-file".to_owned(),
@@ -69,14 +76,15 @@ impl Signed {
             "--key-file".to_owned(),
             path("server.key"),
         ];
-        if for_clients {
+        if client_certificates == ClientCertificates::Required {
             options.extend(["--trusted-ca-file".to_owned(), path("ca.pem")]);
             options.push("--client-cert-auth".to_owned());
         }
         Shape {
             options,
             scheme: "https",
-            identity: for_clients.then(|| self.identity()),
+            identity: (client_certificates == ClientCertificates::Required)
+                .then(|| self.identity()),
             ..Shape::default()
         }
     }

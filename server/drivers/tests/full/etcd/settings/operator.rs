@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_domain::{change, preflight};
-use quorate_drivers::{Applied, Connection, Driver, Receipt, SnapshotTarget, connect};
+use quorate_driver_api::{Applied, Driver, Receipt, SnapshotTarget};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Action, ClusterView, Issue, IssueCode, Level, ReasonCode};
 use quorate_test_support::etcd::Cluster;
 
@@ -16,8 +17,8 @@ pub struct Operator {
 }
 
 impl Operator {
-    pub fn new(connection: Connection) -> Self {
-        let connection = Connection {
+    pub fn new(connection: ConnectionSettings) -> Self {
+        let connection = ConnectionSettings {
             change_timeout: Duration::from_secs(20),
             ..connection
         };
@@ -70,7 +71,10 @@ impl Operator {
     /// Replaces a member as the steps of `issue` say: transfer leadership if it is the leader, remove
     /// it, add a new one as a learner, and promote it.
     pub async fn replace(&mut self, cluster: &mut Cluster, issue: &Issue, name: &str) {
-        let mut actions = issue.next_steps.iter().filter_map(|it| it.action.clone());
+        let mut actions = issue
+            .next_steps
+            .iter()
+            .filter_map(|step| step.action.clone());
         let mut remove = actions.next().unwrap();
         if matches!(remove, Action::Transfer { .. }) {
             self.change(&remove).await;

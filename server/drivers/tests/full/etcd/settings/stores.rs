@@ -1,6 +1,6 @@
 //! Causes in the members' stores: no space, and data that differs.
 
-use quorate_drivers::Connection;
+use quorate_drivers::ConnectionSettings;
 use quorate_model::{Action, ClusterView, IssueCode, Kind, MemberId, NextStep, ReasonCode};
 use quorate_test_support::etcd::{self, Cluster, Shape, Version};
 use serde_json::json;
@@ -24,9 +24,9 @@ fn with_small_quota(version: Version) -> Shape {
 async fn fill(cluster: &Cluster, is_enough: impl AsyncFn(&Cluster, u16) -> bool) {
     let leader = cluster.settled_leader().await;
     cluster
-        .until("the store is full enough", 60, async |it| {
-            let (status, _) = it.put(&leader, "same", 100_000).await;
-            is_enough(it, status).await
+        .until("the store is full enough", 60, async |cluster| {
+            let (status, _) = cluster.put(&leader, "same", 100_000).await;
+            is_enough(cluster, status).await
         })
         .await;
 }
@@ -35,8 +35,8 @@ async fn assert_full_store_is_repaired(version: Version) {
     let cluster = etcd::start(with_small_quota(version)).await;
     let mut operator = Operator::new(connection(&cluster));
     operator.until_healthy().await;
-    fill(&cluster, async |it, _| {
-        let status = it.status("n1").await.unwrap();
+    fill(&cluster, async |cluster, _| {
+        let status = cluster.status("n1").await.unwrap();
         let size: u64 = status["dbSize"].as_str().unwrap().parse().unwrap();
         size >= 6_500_000
     })
@@ -94,7 +94,7 @@ async fn cause_full_store_of_single_etcd_member() {
     };
     let cluster = etcd::start(shape).await;
     let seeds = vec![cluster.node("n1").client.clone()];
-    let mut operator = Operator::new(Connection::new("real", Kind::Etcd, seeds));
+    let mut operator = Operator::new(ConnectionSettings::new("real", Kind::Etcd, seeds));
     fill(&cluster, async |_, status| status != 200).await;
     let full = operator.first_issue(IssueCode::BackendAlarm).await;
     for step in changes(&full.next_steps) {

@@ -1,14 +1,12 @@
 //! Unplugs a follower, then the leader. `ip netns` needs root.
 
-use quorate_drivers::Applied;
+use quorate_driver_api::Applied;
 use quorate_model::{Action, LeaderStatus, MemberState, Observation, ReasonCode};
-use quorate_test_support::{
-    contract::{
-        actions::{remove, transfer},
-        checks::{DEADLINE, apply, claims, observe_until, report, role},
-        console_view::{refusals, view_of},
-    },
-    tools, wait,
+use quorate_test_base::{tools, wait};
+use quorate_test_support::contract::{
+    actions::{remove, transfer},
+    checks::{DEADLINE, apply, claims, observe_until, report, role},
+    console_view::{refusals, view_of},
 };
 
 use super::{IsolatedCluster, Networks, TIMEOUT_SECONDS, reported_leader};
@@ -22,7 +20,8 @@ async fn assert_reports_unplugged_members(members: &IsolatedCluster) {
         .map(|node| node.id.0.clone())
         .collect();
     let mut others = others.into_iter().filter(|id| *id != leader);
-    let (cut, other) = (others.next().unwrap(), others.next().unwrap());
+    let cut = others.next().unwrap();
+    let other = others.next().unwrap();
 
     // A partitioned follower responds, knows no leader and cannot get the leadership. The other
     // follower can.
@@ -78,7 +77,7 @@ async fn assert_reports_unplugged_members(members: &IsolatedCluster) {
         TIMEOUT_SECONDS,
         |observation| {
             let leader = view_of(observation).leader;
-            let other = leader.member.is_some_and(|it| it.0 != old);
+            let other = leader.member.is_some_and(|id| id.0 != old);
             other && leader.status == LeaderStatus::Agreed && claims(observation).len() == 1
         },
     )
@@ -87,9 +86,9 @@ async fn assert_reports_unplugged_members(members: &IsolatedCluster) {
         view_of(observation)
             .members
             .into_iter()
-            .find(|it| it.id.0 == old)
+            .find(|member| member.id.0 == old)
     };
-    assert!(state(&observation).is_some_and(|it| it.state != MemberState::Unreachable));
+    assert!(state(&observation).is_some_and(|member| member.state != MemberState::Unreachable));
     members.assert_report_matches().await;
     let limit = wait::seconds(TIMEOUT_SECONDS).every_ms(500);
     wait::for_ok("the removal", limit, async || {

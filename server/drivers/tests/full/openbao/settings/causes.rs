@@ -5,7 +5,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_drivers::{Connection, Depth, Driver, connect};
+use quorate_driver_api::{Depth, Driver, PollContext};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{ClusterView, IssueCode, ResponseStatus, Secret};
 use quorate_test_support::openbao::{Cluster, Node, Shape};
 use serde_json::json;
@@ -14,7 +15,7 @@ use super::{AUDIT, connection, driver, is_led, member, responses, three_voters, 
 use crate::watched_cluster::WatchedCluster;
 
 fn driver_with_token(cluster: &Cluster, token: &str) -> Arc<dyn Driver> {
-    let connection = Connection {
+    let connection = ConnectionSettings {
         token: Some(Secret::new(token)),
         ..connection(cluster)
     };
@@ -37,7 +38,7 @@ async fn cause_openbao_moved_member_that_forwards_requests() {
             let codes = view.issues.iter().map(|issue| issue.code);
             codes
                 .into_iter()
-                .any(|it| it == IssueCode::MemberNotReplicating)
+                .any(|code| code == IssueCode::MemberNotReplicating)
         })
         .await;
     assert_eq!(view.members.len(), 3);
@@ -65,7 +66,7 @@ async fn b2_cause_openbao_token_is_used_up() {
         responses(view) == [Some(ResponseStatus::CredentialEnded); 3]
     };
     let view = watched.until("the token is used up", 60, ended).await;
-    let found: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+    let found: Vec<IssueCode> = view.issues.iter().map(|issue| issue.code).collect();
     assert_eq!(found, [IssueCode::CredentialEnded], "{:?}", view.issues);
     assert!(view.issues[0].text.contains("limited number of uses"));
     assert!(is_led(&view, 3), "{}", view.leader_sentence);
@@ -110,7 +111,7 @@ async fn cause_openbao_token_never_worked() {
     let cluster = Cluster::start(three_voters()).await;
     let mut watched = WatchedCluster::new(driver_with_token(&cluster, "s.wrong"));
     let view = watched.poll().await;
-    let found: Vec<IssueCode> = view.issues.iter().map(|it| it.code).collect();
+    let found: Vec<IssueCode> = view.issues.iter().map(|issue| issue.code).collect();
     assert_eq!(found, [IssueCode::MemberDenied], "{:?}", view.issues);
     watched.connect(driver(&cluster));
     watched.assert_no_issues().await;
@@ -119,9 +120,12 @@ async fn cause_openbao_token_never_worked() {
 /// The lines that a member's audit device gets while `driver` polls like this for some seconds.
 async fn audit_lines(cluster: &Cluster, driver: &Arc<dyn Driver>, depth: Depth) -> usize {
     let lines = || -> usize { cluster.nodes.iter().map(Node::audit_lines).sum() };
-    let (began, before) = (Instant::now(), lines());
+    let began = Instant::now();
+    let before = lines();
     while began.elapsed() < Duration::from_secs(POLLED_SECONDS) {
-        driver.poll(depth, Duration::from_secs(2)).await;
+        driver
+            .poll(depth, &PollContext::default(), Duration::from_secs(2))
+            .await;
         tokio::time::sleep(Duration::from_millis(450)).await;
     }
     lines() - before
@@ -215,7 +219,7 @@ async fn d3_cause_openbao_autopilot_removes_silent_member() {
     let mut watched = WatchedCluster::new(driver(&cluster));
     watched.assert_no_issues().await;
     assert_eq!(watched.poll().await.removes_after_ms, Some(60_000));
-    let has = |view: &ClusterView, code| view.issues.iter().any(|it| it.code == code);
+    let has = |view: &ClusterView, code| view.issues.iter().any(|issue| issue.code == code);
 
     // "Start n4 before that"
     cluster.node_mut("n4").stop().await;
@@ -226,7 +230,7 @@ async fn d3_cause_openbao_autopilot_removes_silent_member() {
     let found = view.issues.iter();
     let found = found
         .into_iter()
-        .find(|it| it.code == IssueCode::RemovalScheduled);
+        .find(|issue| issue.code == IssueCode::RemovalScheduled);
     assert!(found.unwrap().text.contains("n4 in "), "{found:?}");
     cluster.node_mut("n4").start();
     watched.assert_no_issues().await;

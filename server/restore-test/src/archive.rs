@@ -40,7 +40,9 @@ pub(super) fn read(file: &Path) -> io::Result<Contents> {
         } else if part.path()?.ends_with("SHA256SUMS.sealed") {
             let mut bytes = Vec::new();
             part.read_to_end(&mut bytes)?;
-            let key = Sealed::decode(bytes.as_slice()).ok().and_then(|it| it.key);
+            let key = Sealed::decode(bytes.as_slice())
+                .ok()
+                .and_then(|sealed| sealed.key);
             contents.key_id = key.map(|key| key.id).unwrap_or_default();
         }
     }
@@ -49,7 +51,10 @@ pub(super) fn read(file: &Path) -> io::Result<Contents> {
 
 /// Each entry follows its length, which is a varint.
 fn count_entries(mut state: impl Read) -> io::Result<u64> {
-    let (mut entries, mut length, mut shift, mut byte) = (0, 0_u64, 0_u32, [0_u8]);
+    let mut entries = 0;
+    let mut length = 0_u64;
+    let mut shift = 0_u32;
+    let mut byte = [0_u8];
     while state.read(&mut byte)? == 1 {
         let [byte] = byte;
         length |= u64::from(byte & 0x7f).checked_shl(shift).unwrap_or(0);

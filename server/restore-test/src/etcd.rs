@@ -58,7 +58,7 @@ pub(super) async fn run(
     let counts = async |_: &Sandbox| {
         let response = client.get("http://localhost/metrics").send().await.ok()?;
         let metrics = response.text().await.ok()?;
-        metric(&metrics, "etcd_server_has_leader").filter(|it| *it == 1)?;
+        metric(&metrics, "etcd_server_has_leader").filter(|value| *value == 1)?;
         let keys = metric(&metrics, "etcd_debugging_mvcc_keys_total");
         keys.zip(metric(&metrics, "etcd_debugging_mvcc_current_revision"))
     };

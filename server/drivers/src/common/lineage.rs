@@ -1,4 +1,4 @@
-//! The facts from which the domain follows a cluster's history. They are by address, because two sides
+//! The facts from which the domain follows a cluster's lineage. They are by address, because two sides
 //! of a split may have the same IDs.
 
 use std::time::Duration;
@@ -13,19 +13,24 @@ use crate::http::{Connections, address_of, origin};
 
 /// The addresses of former voters. Once they have taken over, also those of the recovered side, which
 /// their membership may lack.
-pub(crate) fn former_urls(history: &Lineage) -> Vec<Url> {
-    let is_reversed = history.recovery.as_ref().is_some_and(|it| it.is_reversed);
-    let recovered = history.voters.iter().filter(|_| is_reversed);
-    let recovered = recovered.filter_map(|it| it.api_address.as_deref());
-    let mut urls = retired_urls(history);
-    urls.extend(recovered.filter_map(|it| origin(it).ok()));
+pub(crate) fn former_urls(lineage: &Lineage) -> Vec<Url> {
+    let is_reversed = lineage
+        .recovery
+        .as_ref()
+        .is_some_and(|recovery| recovery.is_reversed);
+    let recovered = lineage.voters.iter().filter(|_| is_reversed);
+    let recovered = recovered.filter_map(|voter| voter.api_address.as_deref());
+    let mut urls = retired_urls(lineage);
+    urls.extend(recovered.filter_map(|address| origin(address).ok()));
     urls
 }
 
 /// The addresses of former voters alone.
-pub(crate) fn retired_urls(history: &Lineage) -> Vec<Url> {
-    let addresses = history.former_addresses().into_iter();
-    addresses.filter_map(|it| origin(it).ok()).collect()
+pub(crate) fn retired_urls(lineage: &Lineage) -> Vec<Url> {
+    let addresses = lineage.former_addresses().into_iter();
+    addresses
+        .filter_map(|address| origin(address).ok())
+        .collect()
 }
 
 /// What responds at the addresses of `former` voters of the cluster with this ID.
@@ -34,7 +39,9 @@ pub(crate) fn former_voters<'a, S: 'a>(
     former: &[Url],
     cluster_id: Option<&str>,
 ) -> Vec<Note> {
-    let responses = responses.into_iter().filter(|it| former.contains(&it.url));
+    let responses = responses
+        .into_iter()
+        .filter(|response| former.contains(&response.url));
     let note = |node: &NodeResponse<S>| {
         let is_foreign = node.cluster_id.is_some() && node.cluster_id.as_deref() != cluster_id;
         let has_data = match node.answer {
@@ -82,18 +89,20 @@ pub(crate) fn leading_node<S>(
 
 /// One leader may respond at several addresses, for example behind a load balancer.
 pub(crate) fn several_leaders(claims: impl Iterator<Item = LeadingNode>) -> Option<Note> {
-    let identity = |it: &LeadingNode| {
-        let (id, name, address) = (&it.member.id, &it.member.name, &it.member.address);
+    let identity = |leader: &LeadingNode| {
+        let id = &leader.member.id;
+        let name = &leader.member.name;
+        let address = &leader.member.address;
         (
-            it.cluster_id.clone(),
+            leader.cluster_id.clone(),
             id.clone(),
             name.clone(),
             address.clone(),
         )
     };
     let mut leaders: Vec<LeadingNode> = claims.collect();
-    leaders.sort_by_key(|it| (identity(it), it.address.clone()));
-    leaders.dedup_by_key(|it| identity(it));
+    leaders.sort_by_key(|leader| (identity(leader), leader.address.clone()));
+    leaders.dedup_by_key(|leader| identity(leader));
     (leaders.len() > 1).then_some(Note::SeveralLeaders { leaders })
 }
 

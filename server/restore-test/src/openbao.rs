@@ -162,7 +162,8 @@ impl Node<'_> {
         let sandbox = &mut *self.sandbox;
         sandbox.create_folder("data")?;
         sandbox.write("node.hcl", &format!("{CONFIGURATION}{seal}"))?;
-        let (program, client) = (self.setup.program, &self.client);
+        let program = self.setup.program;
+        let client = &self.client;
         let arguments = ["server", "-config=node.hcl"];
         sandbox.start(program, &arguments, key).await?;
         let responds = async |_: &Sandbox| read(client, "seal-status").await.map(drop);

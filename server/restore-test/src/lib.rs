@@ -8,10 +8,9 @@ mod sandbox;
 
 use std::path::Path;
 
+use quorate_drivers::snapshot;
 use quorate_model::{Kind, RestoreFailure, RestoreTest, Secret, SnapshotOrigin};
 pub use sandbox::Sandbox;
-
-use crate::snapshot;
 
 /// What decrypts a snapshot of OpenBao or Vault.
 pub enum SealKeys {

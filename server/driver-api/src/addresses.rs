@@ -1,13 +1,12 @@
-//! The addresses where members answered, saved for the time when no seed answers.
+//! Addresses of members, and how to resolve their names.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, net::IpAddr};
 
+use async_trait::async_trait;
 use quorate_domain::groups::GroupTable;
 use quorate_model::{MemberId, Observation};
 use serde::{Deserialize, Serialize};
 use url::Url;
-
-use crate::http::origin;
 
 /// The address where each member last answered. Addresses that were only announced are not
 /// included.
@@ -36,9 +35,9 @@ impl MemberAddresses {
 
     /// Updates the addresses of hosts of a program with many groups. Hosts that did not answer keep
     /// their last address, unless another host answers there. Returns whether any host answered.
-    pub fn learn_hosts(&mut self, fleet: &GroupTable) -> bool {
+    pub fn learn_hosts(&mut self, table: &GroupTable) -> bool {
         let mut any = false;
-        for host in fleet.hosts().filter(|host| host.answers()) {
+        for host in table.hosts().filter(|host| host.answers()) {
             any = true;
             self.0.retain(|_, at| *at != host.address);
             let id = MemberId::from(host.id.as_ref());
@@ -47,11 +46,13 @@ impl MemberAddresses {
         any
     }
 
-    pub(crate) fn by_member(&self) -> BTreeMap<MemberId, Url> {
+    /// The valid addresses.
+    #[must_use]
+    pub fn by_member(&self) -> BTreeMap<MemberId, Url> {
         let parsed = self
             .0
             .iter()
-            .filter_map(|(id, at)| Some((id.clone(), origin(at).ok()?)));
+            .filter_map(|(id, at)| Some((id.clone(), parse_origin(at)?)));
         parsed.collect()
     }
 
@@ -63,4 +64,25 @@ impl MemberAddresses {
         urls.dedup();
         urls
     }
+}
+
+/// A DNS server that replaces the system's resolver.
+#[async_trait]
+pub trait NameResolver: Send + Sync {
+    /// Empty if the lookup fails.
+    async fn addresses_of(&self, host: &str) -> Vec<IpAddr>;
+}
+
+/// `text` as an HTTP or HTTPS URL with only a host and a port.
+#[must_use]
+pub fn parse_origin(text: &str) -> Option<Url> {
+    let url = Url::parse(text.trim()).ok()?;
+    let is_origin = matches!(url.scheme(), "http" | "https")
+        && url.host().is_some()
+        && url.username().is_empty()
+        && url.password().is_none()
+        && url.path() == "/"
+        && url.query().is_none()
+        && url.fragment().is_none();
+    is_origin.then_some(url)
 }
