@@ -193,7 +193,8 @@ async fn plain(directory: &Path) {
     let table = "CREATE TABLE entries (seq INTEGER PRIMARY KEY, bytes BLOB NOT NULL) STRICT";
     sqlx::query(table).execute(&mut connection).await.unwrap();
     let bytes = vec![b'x'; 700];
-    let (began, mut rows) = (Instant::now(), 0_u32);
+    let began = Instant::now();
+    let mut rows = 0_u32;
     while began.elapsed() < WRITE_FOR {
         sqlx::query("INSERT INTO entries (bytes) VALUES (?)")
             .bind(&bytes)

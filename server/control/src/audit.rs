@@ -10,7 +10,7 @@ use quorate_audit_log::{
 };
 use quorate_model::{
     AuthMethod, ClusterName, Permission,
-    audit::{Entry, Filter, LogStatus, Row},
+    audit::{AuditAction, Entry, Filter, LogStatus, Row},
 };
 
 use crate::{
@@ -172,7 +172,8 @@ impl AuditLog {
         filter: &Filter,
         upto: Option<u64>,
     ) -> Result<Export> {
-        let (log, cluster) = (&self.core.log, filter.cluster.as_deref());
+        let log = &self.core.log;
+        let cluster = filter.cluster.as_deref();
         self.may_read(operator, cluster).await?;
         let options = ExportOptions {
             format,
@@ -230,7 +231,7 @@ impl AuditLog {
             Some(cluster) => format!("Read the audit log of {cluster}."),
             None => "Read the audit log.".to_owned(),
         };
-        let mut draft = Draft::access(operator, "audit_read", text).of_filter(filter);
+        let mut draft = Draft::access(operator, AuditAction::AuditRead, text).of_filter(filter);
         draft.sent = export::filter_value(filter);
         if let Err(error) = log.append(draft).await {
             tracing::error!(%error, "cannot record that the audit log was read");
@@ -241,11 +242,11 @@ impl AuditLog {
     async fn require_access_somewhere(&self, operator: &Operator) -> Result<()> {
         for monitor in self.monitor.clusters.values() {
             let scope = monitor.scope();
-            let place = Some(scope.get());
+
             if self
                 .monitor
                 .access
-                .has_permission(operator, Permission::ReadAudit, place)
+                .has_permission(operator, Permission::ReadAudit, Some(scope.get()))
                 .await?
             {
                 return Ok(());
@@ -256,9 +257,13 @@ impl AuditLog {
 
     async fn may_read(&self, operator: &Operator, cluster: Option<&str>) -> Result<()> {
         let name = cluster.map(ClusterName::from);
-        let needed = (Permission::ReadAudit, name.as_ref());
         self.monitor
-            .require_permission(operator, needed, "read_audit")
+            .require_permission(
+                operator,
+                Permission::ReadAudit,
+                name.as_ref(),
+                AuditAction::ReadAudit,
+            )
             .await
     }
 }

@@ -1,15 +1,25 @@
-//! Backups of an installation with SQLite, while its server runs.
+//! Backups of an installation with SQLite, while its server runs. The modules below also restore an
+//! installation, move it to PostgreSQL, and let a standby take it over.
 //!
 //! Each database is copied in one transaction, the store before the audit log. The log is written first and
 //! only grows, so its copy has every entry and checkpoint that the copy of the store refers to. That is the
 //! state after a crash, which every start handles.
 
-use std::{fs::File, io, path::Path, sync::Arc};
+use std::{
+    fs,
+    fs::{File, TryLockError},
+    io,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
 
 use quorate_audit_log::{AUDIT_FILE, Draft, signing_keys};
-use quorate_database::{Postgres, Reserve, free_bytes, private_file, query, replace_file, sqlite};
+use quorate_database::{
+    Postgres, Reserve, free_bytes, private_directory, private_file, query, replace_file, sqlite,
+};
 use quorate_domain::text;
-use quorate_model::audit::{EntryKind, Outcome};
+use quorate_model::audit::{AuditAction, EntryKind, Outcome};
 use quorate_object_storage::{BackupName, Digest, Recipients, StorageSettings};
 use serde_json::json;
 
@@ -19,15 +29,14 @@ use crate::{
 };
 
 pub(crate) mod archive;
+pub(crate) mod database_move;
+pub(crate) mod instances;
+pub(crate) mod restore;
 pub(crate) mod schedule;
-pub(crate) mod work_folder;
 
-use archive::{DATABASES, Manifest, SMALL_FILES};
+use archive::{BackupManifest, DATABASES, SMALL_FILES};
 use schedule::BackupSchedule;
-use work_folder::WorkFolder;
 
-const STARTED: &str = "backup_started";
-const CREATED: &str = "backup_created";
 const SAVED: &str = "Saved a backup of Quorate in";
 const CHECK_DISK: &str = "Check the disk with the data directory.";
 
@@ -76,14 +85,16 @@ impl Backups {
         target: BackupTarget<'_>,
         recipients: Option<&Recipients>,
     ) -> Result<BackupName> {
-        self.access.require_admin(operator, STARTED).await?;
+        self.access
+            .require_admin(operator, AuditAction::BackupStarted)
+            .await?;
         if matches!(target, BackupTarget::Storage(_))
             && self.core.log.has_unconfirmed_restore().await
         {
             let what = "a restore is not confirmed yet, so its old state must not become the latest backup";
             return Err(ControlError::invalid(what, text::CONFIRM_RESTORE));
         }
-        let entry = Draft::by(operator, EntryKind::Console, STARTED, "");
+        let entry = Draft::by(operator, EntryKind::Console, AuditAction::BackupStarted, "");
         self.create_as(entry, target, recipients).await
     }
 
@@ -106,7 +117,7 @@ impl Backups {
         let seq = self.core.log.append(entry.clone()).await?.seq;
         match self.write(&work, target, recipients).await {
             Ok((name, digest)) => {
-                entry.action = CREATED.to_owned();
+                entry.action = AuditAction::BackupCreated.into();
                 entry.text = format!("{SAVED} {place}.");
                 entry.received = json!({ "name": name.to_string(), "content": digest });
                 self.core.log.append(entry).await?;
@@ -131,11 +142,13 @@ impl Backups {
             is_encrypted: recipients.is_some(),
         };
         self.copy_files(work.path()).await?;
-        let (folder, log, at) = (work.path().to_owned(), self.core.log.clone(), name.at);
+        let folder = work.path().to_owned();
+        let log = self.core.log.clone();
+        let at = name.at;
         let mut file = folder.join("archive");
         let packed = file.clone();
         let mut digest = blocking(move || {
-            let manifest = Manifest::of(&folder, at).map_err(ControlError::file(&folder))?;
+            let manifest = BackupManifest::of(&folder, at).map_err(ControlError::file(&folder))?;
             let note = signing_keys::sign(&log, &manifest.text())?;
             archive::pack(&folder, &manifest, &note, &packed).map_err(ControlError::file(&packed))
         })
@@ -187,7 +200,12 @@ impl Backups {
         let files = DATABASES.map(|name| [name.to_owned(), format!("{name}-wal")]);
         let sizes = files.into_iter().flatten();
         let size: u64 = sizes
-            .map(|name| directory.join(name).metadata().map_or(0, |it| it.len()))
+            .map(|name| {
+                directory
+                    .join(name)
+                    .metadata()
+                    .map_or(0, |metadata| metadata.len())
+            })
             .sum();
         require_room(directory, size.saturating_mul(2))?;
         for (name, doing) in [
@@ -200,7 +218,7 @@ impl Backups {
         // After the log, so that the key of its newest checkpoint is among them.
         for name in SMALL_FILES {
             let file = directory.join(name);
-            match File::open(&file).and_then(|it| replace_file(&folder.join(name), it)) {
+            match File::open(&file).and_then(|content| replace_file(&folder.join(name), content)) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 copied => copied.map_err(ControlError::file(&file))?,
             }
@@ -270,4 +288,54 @@ pub(crate) async fn blocking<T: Send + 'static>(
     done.unwrap_or(Err(ControlError::Internal {
         doing: "working on a backup",
     }))
+}
+
+const FOLDER: &str = "backup-work";
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// The private folder in the data directory in which a backup is packed or unpacked.
+/// One process has it at a time. Emptied when dropped, and by the next one after a crash.
+pub(crate) struct WorkFolder {
+    path: PathBuf,
+    _lock: File,
+}
+
+impl WorkFolder {
+    pub(crate) async fn acquire(directory: &Path) -> Result<Self> {
+        let acquire = async {
+            let path = std::path::absolute(directory.join(FOLDER))?;
+            private_directory(&path)?;
+            // A user who could read the file could hold its lock, and so block all backups.
+            let lock_file = path.with_extension("lock");
+            private_file(&lock_file)?;
+            let lock = File::options().write(true).open(lock_file)?;
+            loop {
+                match lock.try_lock() {
+                    Ok(()) => break,
+                    Err(TryLockError::WouldBlock) => tokio::time::sleep(RETRY_AFTER).await,
+                    Err(TryLockError::Error(error)) => return Err(error),
+                }
+            }
+            empty(&path)?;
+            Ok(Self { path, _lock: lock })
+        };
+        let acquired = acquire.await;
+        acquired.map_err(ControlError::file(&directory.join(FOLDER)))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+}
+
+impl Drop for WorkFolder {
+    fn drop(&mut self) {
+        if let Err(error) = empty(&self.path) {
+            tracing::warn!(%error, "cannot empty {}", self.path.display());
+        }
+    }
+}
+
+fn empty(folder: &Path) -> io::Result<()> {
+    fs::read_dir(folder)?.try_for_each(|entry| fs::remove_file(entry?.path()))
 }

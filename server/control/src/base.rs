@@ -3,7 +3,8 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use quorate_audit_log::{Draft, Log, clock::Clock};
+use quorate_audit_log::{Draft, Log};
+use quorate_clock::Clock;
 use quorate_model::{Timestamp, audit::Outcome};
 use tokio::sync::watch::Sender;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
@@ -16,6 +17,7 @@ pub(crate) mod data;
 pub(crate) mod data_files;
 pub(crate) mod database;
 pub(crate) mod error;
+pub(crate) mod issue;
 pub(crate) mod list;
 pub(crate) mod refusals;
 pub(crate) mod schema;

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::{DeletionPermit, Draft};
+use quorate_model::audit::AuditAction;
 
 use crate::{Control, Core, approvals::idempotency};
 
@@ -81,7 +82,7 @@ pub(crate) async fn watch_clock(core: Arc<Core>) {
             let text = format!(
                 "The clock of this machine jumped by {seconds} s: it was set, or the machine was suspended."
             );
-            let mut draft = Draft::console("clock_set", text);
+            let mut draft = Draft::console(AuditAction::ClockSet, text);
             draft.seen = serde_json::json!({ "by_ms": by });
             if let Err(error) = core.log.append(draft).await {
                 tracing::error!(%error, "cannot record that the clock was set");
@@ -96,7 +97,7 @@ pub(crate) async fn watch_clock(core: Arc<Core>) {
 mod tests {
     use quorate_database::{query, query_scalar};
     use quorate_model::{ChangeId, Timestamp};
-    use quorate_test_support::stored::{Part, data_directory};
+    use quorate_test_base::stored::{Part, data_directory};
     use sqlx::AssertSqlSafe;
     use tempfile::TempDir;
 
@@ -111,14 +112,18 @@ mod tests {
     };
 
     /// The time `4102444800000` is in the year 2100.
-    const ROWS: &str = "
-    INSERT INTO accounts (id, name, grants, password, created_at) VALUES ('a', 'ada', '[]', 'first', 1);
+    const ROWS: &str = r#"
+    INSERT INTO accounts (id, name, grants, password, created_at)
+        VALUES ('a', 'ada', '{"version":1,"data":[]}', 'first', 1);
     INSERT INTO tokens (id, name, hash, grants, creator, created_at, expires_at)
-        VALUES ('t', 'ci', 'h', '[]', 'a', 1, 2);
+        VALUES ('t', 'ci', 'h', '{"version":1,"data":[]}', 'a', 1, 2);
     INSERT INTO links (hash, account, expires_at) VALUES ('old', 'a', 1), ('new', 'a', 4102444800000);
     INSERT INTO sessions (hash, data, created_at, last_seen, expires_at)
-        VALUES ('old', '{}', 1, 1, 1), ('new', '{}', 4102444800000, 4102444800000, 4102444800000);
-    INSERT INTO external_users (person, member_of, seen_at) VALUES ('old', '[]', 1), ('new', '[]', 4102444800000);";
+        VALUES ('old', '{"version":1,"data":{}}', 1, 1, 1),
+            ('new', '{"version":1,"data":{}}', 4102444800000, 4102444800000, 4102444800000);
+    INSERT INTO external_users (person, member_of, seen_at)
+        VALUES ('old', '{"version":1,"data":[]}', 1),
+            ('new', '{"version":1,"data":[]}', 4102444800000);"#;
 
     async fn filled() -> (TempDir, Database) {
         let directory = data_directory();
@@ -153,7 +158,10 @@ mod tests {
         Part::Store.execute(directory.path(), damage).await;
         let set_aside = unreadable::set_aside(&database, directory.path());
         set_aside.await.unwrap();
-        assert_eq!(column(&database, "accounts", "grants").await, ["[]"]);
+        assert_eq!(
+            column(&database, "accounts", "grants").await,
+            [r#"{"version":1,"data":[]}"#]
+        );
         assert_eq!(column(&database, "sessions", "hash").await, ["new"]);
         assert_eq!(column(&database, "clusters", "summary").await, ["-"]);
         let kept = std::fs::read_to_string(directory.path().join(UNREADABLE_FILE));
@@ -161,12 +169,29 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn newer_rows_are_kept_with_the_reason() {
+        let (directory, database) = filled().await;
+        let newer = r#"{"version":2,"data":[]}"#;
+        let update = format!("UPDATE tokens SET grants = '{newer}'");
+        Part::Store.execute(directory.path(), &update).await;
+        // The second start must be able to read the replacement.
+        for _ in 0..2 {
+            unreadable::set_aside(&database, directory.path())
+                .await
+                .unwrap();
+        }
+        let kept = std::fs::read(directory.path().join(UNREADABLE_FILE)).unwrap();
+        let kept: serde_json::Value = serde_json::from_slice(&kept).unwrap();
+        assert_eq!(kept["value"], newer);
+        let error = kept["error"].as_str().unwrap();
+        assert!(error.starts_with("a newer version of Quorate"), "{error}");
+    }
+
+    #[tokio::test]
     async fn restored_store_loses_its_sessions_links_and_passwords() {
         let (_directory, database) = filled().await;
-        let (anchor, accounts) = (
-            AnchorTable(database.clone()),
-            AccountTable(database.clone()),
-        );
+        let anchor = AnchorTable(database.clone());
+        let accounts = AccountTable(database.clone());
         anchor.catch_up(7).await.unwrap();
         accounts.restore("a", &[], true).await.unwrap();
         accounts.clear_password("a").await.unwrap();
@@ -193,7 +218,8 @@ mod tests {
         let seen = column(&database, "sessions", "last_seen").await;
         assert_eq!(seen, ["1", "5000"]);
 
-        let (users, groups) = (ExternalUserTable(database.clone()), ["ops".to_owned()]);
+        let users = ExternalUserTable(database.clone());
+        let groups = ["ops".to_owned()];
         users.set_groups("old", &groups, now).await.unwrap();
         assert_eq!(users.groups("old").await.unwrap().unwrap(), groups);
 
@@ -202,16 +228,15 @@ mod tests {
         inserted.await.unwrap();
         assert!(links.use_up("h", now).await.unwrap().is_some());
         let newest = links.newest_sign_in(now.minus_ms(1)).await.unwrap();
+        let newest = newest.map(|link| (link.by, link.reason, link.at));
         assert_eq!(newest, Some(("root".to_owned(), "outage".to_owned(), now)));
     }
 
     #[tokio::test]
     async fn removed_receivers_and_withdrawn_changes_are_deleted() {
         let (_directory, database) = filled().await;
-        let (receivers, state) = (
-            NotificationTable(database.clone()),
-            ReceiverState::default(),
-        );
+        let receivers = NotificationTable(database.clone());
+        let state = ReceiverState::default();
         for name in ["chat", "mail", "chat"] {
             receivers.save(name, &state).await.unwrap();
         }

@@ -27,13 +27,20 @@ const FOLDERS: &[(&str, &[&str])] = &[
     ),
     ("snapshots", &["base", "auth", "monitor", "changes"]),
 ];
+/// They act on a whole installation, so they may import anything.
+const UNRESTRICTED: &[&str] = &[
+    "backups::database_move",
+    "backups::instances",
+    "backups::restore",
+];
 /// Each of these imports none of those before it.
-const CHANGES: &[&str] = &["changes::actions", "changes::pending", "changes::jobs"];
+const CHANGES: &[&str] = &["changes::actions", "changes::pending", "changes::running"];
 
 /// The paths of the path or `use` tree at the start of `text`, and the text after it.
 fn paths(text: &str) -> (Vec<String>, &str) {
     let text = text.trim_start();
-    let end = text.find(|it: char| !it.is_alphanumeric() && !"_:*".contains(it));
+    let end =
+        text.find(|character: char| !character.is_alphanumeric() && !"_:*".contains(character));
     let (prefix, mut rest) = text.split_at(end.unwrap_or(text.len()));
     if !rest.starts_with('{') {
         return (vec![prefix.to_owned()], rest);
@@ -92,7 +99,7 @@ fn forbidden_imports(module: &str, source: &str) -> Vec<String> {
         let is_folder = FOLDERS
             .iter()
             .any(|(folder, _)| parts.first() == Some(folder));
-        let mut origins = reexports.iter().map(|it| it.trim_end_matches("::self"));
+        let mut origins = reexports.iter().map(|path| path.trim_end_matches("::self"));
         let origin = origins.find(|origin| !is_folder && origin.ends_with(&name));
         origin.map_or_else(|| parts.join("::"), str::to_owned)
     };
@@ -103,6 +110,9 @@ fn forbidden_imports(module: &str, source: &str) -> Vec<String> {
 
 /// Checks the file and the folder of `module`.
 fn check(module: &str) {
+    if UNRESTRICTED.contains(&module) {
+        return;
+    }
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let folder = source.join(module.replace("::", "/"));
     let text = fs::read_to_string(folder.with_extension("rs")).unwrap();
@@ -141,14 +151,14 @@ fn finds_hidden_imports_in_the_wrong_direction() {
         ),
         (
             "auth::access",
-            "let it = super::super::Changes::new();",
+            "let changes = super::super::Changes::new();",
             "changes::Changes",
         ),
         ("base", "use super::step_up::Method;", "auth::step_up"),
         ("monitor", "use crate::Control;", "Control"),
         ("monitor", "use crate::*;", "*"),
         (
-            "changes::jobs::run",
+            "changes::running::run",
             "use super::super::actions;",
             "changes::actions",
         ),

@@ -3,7 +3,7 @@
 //! [`Services`] has one service per subject, and each holds only the services that it needs. The
 //! folders import in one direction, which `layers.rs` tests: `plans → snapshots → changes → approvals →
 //! monitor → auth → base`. `audit` and `backups` use `monitor`, and `notify` also `approvals`.
-//! Only the files next to this one use all of them.
+//! Only the files next to this one use all of them, and those of `backups` that act on a whole installation.
 //!
 //! Authorization and audit happen here: the browser, the REST API and the command line call the
 //! same functions, whose first parameter is always the caller.
@@ -18,9 +18,8 @@ mod auth;
 mod backups;
 mod base;
 mod changes;
-mod database_move;
+mod documents;
 mod housekeeping;
-mod instances;
 #[cfg(test)]
 mod layers;
 mod lifecycle;
@@ -28,9 +27,6 @@ mod monitor;
 mod notify;
 mod plans;
 mod reload;
-mod reloaded;
-mod restore;
-mod settings;
 mod snapshots;
 #[cfg(feature = "test-hooks")]
 mod test_hooks;
@@ -44,19 +40,23 @@ pub use audit::{
 pub use auth::{
     access::Access,
     accounts::Accounts,
-    break_glass::{
-        BREAK_GLASS, BREAK_GLASS_LIFE, BREAK_GLASS_SESSION_KEY, BreakGlassSession, BreakGlassSignIn,
-    },
-    data::{Account, Session, SessionRecord, Token},
+    break_glass::{BREAK_GLASS, BREAK_GLASS_LIFE, BREAK_GLASS_SESSION_KEY, BreakGlassSession},
+    data::{Account, BreakGlassSignIn, Session, SessionRecord, Token},
     everywhere,
     external_users::{ProviderSignOut, SIGNED_ON},
     role_mapping::{GroupOrUser, RoleMapping},
     sessions::{SessionRotation, Sessions},
     sign_in::SignIn,
-    step_up::{self, StepUp},
+    step_up,
+    step_up::StepUp,
 };
 pub use backups::{
-    BackupTarget, Backups, require_installation, require_sqlite, schedule::BackupSchedule,
+    BackupTarget, Backups,
+    database_move::{move_to_postgres, preview_move},
+    instances::{ServerLock, Standby, check_database_choice, check_signing_key, select_database},
+    require_installation, require_sqlite,
+    restore::{Restore, RestoreOptions, RestoredBackup},
+    schedule::BackupSchedule,
 };
 use base::{
     Core,
@@ -70,10 +70,7 @@ pub use base::{
     error::{ControlError, Result},
 };
 pub use changes::Changes;
-pub use database_move::{move_to_postgres, preview_move};
-pub use instances::{
-    ServerLock, Standby, check_database_choice, check_signing_key, select_database,
-};
+pub use lifecycle::Settings;
 pub use monitor::{
     Monitor,
     clusters::ClusterSetup,
@@ -86,21 +83,16 @@ pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
 };
 pub use plans::{
-    Plans,
-    blocks::Blocks,
-    defragmentation::DefragmentSchedule,
-    maintenance::Maintenances,
-    policies::{ClusterPolicy, Policies},
-    recovery::recovery_without_server,
+    Plans, blocks::Blocks, defragmentation::DefragmentSchedule, maintenance::Maintenances,
+    policies::Policies, recovery::recovery_without_server,
 };
 pub use quorate_audit_log::{
-    clock::Clock,
     copies::{
         AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, NewestCopy, SinkSettings,
     },
-    erasure::{Erasure, ErasurePreview},
+    erasure::{ErasedPerson, Erasure, ErasurePreview},
     export::{Export, Format},
-    holds::Hold,
+    holds::RetentionHold,
     people as audit_people,
     reports::{ReportFile, ReportPlan, ReportRecipient},
     retention::Retention,
@@ -112,14 +104,11 @@ pub use quorate_database::{Postgres, PostgresFacts, cause as database_cause};
 pub use quorate_model::Operator;
 pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
-pub use reload::Reload;
-pub use reloaded::Reloaded;
-pub use restore::{Restore, RestoreOptions, RestoredBackup};
-pub use settings::Settings;
+pub use reload::{Reload, Reloaded};
 pub use snapshots::{
-    DIRECTORY as SNAPSHOT_DIRECTORY, HeldSnapshots, SnapshotLimits, SnapshotSchedule, Snapshots,
-    data::{CopyState, Snapshot, SnapshotCopy},
-    schedules::{Schedules, StartedRun},
+    DIRECTORY as SNAPSHOT_DIRECTORY, SnapshotLimits, SnapshotSchedule, Snapshots,
+    data::{Snapshot, SnapshotCopy},
+    schedules::Schedules,
 };
 pub use unreadable::unreadable_work;
 

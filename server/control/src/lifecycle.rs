@@ -2,14 +2,18 @@
 
 use std::{fs::File, path::PathBuf, sync::Arc, time::Duration};
 
-use quorate_audit_log::{Log, clock::Clock};
+use quorate_audit_log::{Log, Signing};
+use quorate_clock::Clock;
+use quorate_driver_api::NameResolver;
+use quorate_object_storage::StorageSettings;
 use tokio::sync::watch::Sender;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use crate::{
-    Access, Accounts, AuditAdministration, AuditLog, AuditSink, Backups, Changes, Control,
-    ControlError, Core, Database, Monitor, Notifications, Plans, Policies, Result, Schedules,
-    ServerLock, Services, Sessions, Settings, SignIn, Snapshots, StepUp,
+    Access, Accounts, ApprovalPolicy, AuditAdministration, AuditLog, AuditSink, Backups, Changes,
+    ClusterSetup, Control, ControlError, Core, Database, DefragmentSchedule, Monitor,
+    Notifications, Plans, Policies, Result, RoleMapping, Schedules, ServerLock, Services, Sessions,
+    SignIn, SnapshotSchedule, Snapshots, StepUp,
     approvals::ApprovalService,
     auth::{
         passwords::Passwords,
@@ -18,25 +22,21 @@ use crate::{
             SessionTable, TokenTable,
         },
     },
-    base::{
-        anchor::{self, AnchorTable},
-        data_files::DataFiles,
-        refusals,
-    },
-    changes::{cache::ChangeCache, jobs, store::ChangeTable},
+    base::{anchor, anchor::AnchorTable, data_files::DataFiles, refusals},
+    changes::{cache::ChangeCache, running, store::ChangeTable},
     housekeeping,
     monitor::{
-        clusters,
-        events::{self, EventLog},
+        clusters, events,
+        events::EventLog,
         hosts::HostAddresses,
-        problems,
+        issues,
         states::StateLog,
         store::{ClusterTable, EventTable},
     },
     notify::store::NotificationTable,
-    plans,
+    plans, snapshots,
     snapshots::{
-        self, SnapshotSettings, schedules,
+        SnapshotSettings, schedules,
         store::{ScheduleTable, SnapshotTable},
     },
     unreadable,
@@ -93,7 +93,7 @@ impl Control {
         }
         control.monitor.record_start(&control.version).await?;
         // Before the first poll, which would take the effect of an open change for one from outside.
-        let awaiting_approval = jobs::resume(&control.changes).await?;
+        let awaiting_approval = running::resume(&control.changes).await?;
         control.blocks.load().await?;
         control.maintenance.load().await?;
         control.plans.load().await?;
@@ -102,9 +102,20 @@ impl Control {
         for waiting in awaiting_approval {
             control.changes.load_pending(waiting).await?;
         }
-        let (now, generation) = (control.now(), core.next_generation().await);
-        let this = (control.version.as_str(), configuration.as_deref());
-        if let Err(error) = core.log.started(this, generation, &before, now).await {
+        let now = control.now();
+        let generation = core.next_generation().await;
+
+        if let Err(error) = core
+            .log
+            .started(
+                &control.version,
+                configuration.as_deref(),
+                generation,
+                &before,
+                now,
+            )
+            .await
+        {
             // Reading stays possible with a full disk; changes are refused.
             tracing::error!(%error, "cannot record the start");
         }
@@ -145,7 +156,7 @@ impl Control {
         settings: Settings,
         lock: Option<ServerLock>,
     ) -> Result<(Self, events::StoreQueue)> {
-        let (lock, lease) = lock.map(|it| (it.file, it.lease)).unzip();
+        let (lock, lease) = lock.map(|lock| (lock.file, lock.lease)).unzip();
         let database = Database::open(&settings.data_dir, lease.flatten()).await?;
         if lock.is_some() {
             database.check().await?;
@@ -168,10 +179,14 @@ impl Control {
             token_table: TokenTable(database.clone()),
         };
         let (accounts, sign_in, step_up) = identity_services(&access, &database);
-        let (cluster_table, read_only) = (ClusterTable(database.clone()), settings.read_only);
+        let cluster_table = ClusterTable(database.clone());
+        let read_only = settings.read_only;
         let clusters =
             clusters::load_monitors(settings.clusters, read_only, &cluster_table).await?;
-        let names: Vec<_> = clusters.values().map(|it| it.name().clone()).collect();
+        let names: Vec<_> = clusters
+            .values()
+            .map(|monitor| monitor.name().clone())
+            .collect();
         let (events, waiting) = EventLog::load(EventTable(database.clone()), names.iter()).await?;
         let monitor = Monitor {
             core: Arc::clone(&core),
@@ -183,14 +198,14 @@ impl Control {
             cluster_table,
             poll_slots: Arc::default(),
             identities: Arc::default(),
-            known_problems: Arc::default(),
+            known_issues: Arc::default(),
             failing_receivers: Arc::default(),
             backup_failure: Arc::default(),
             reload_status: Arc::default(),
             reserve: Arc::clone(&database.reserve),
         };
         let schedule_table = ScheduleTable(database.clone());
-        let plan = SnapshotSettings {
+        let snapshot_settings = SnapshotSettings {
             storages: settings.storage,
             schedules: settings.schedules,
             states: Arc::new(schedule_table.load().await?.into()),
@@ -199,7 +214,7 @@ impl Control {
             monitor.clone(),
             step_up.clone(),
             SnapshotTable(database.clone()),
-            plan,
+            snapshot_settings,
         );
         let change_table = ChangeTable(database.clone());
         let newest = change_table.newest(ChangeCache::max_ended()).await?;
@@ -212,7 +227,7 @@ impl Control {
             change_table,
             cache: Arc::new(ChangeCache::load(newest)),
             approvals: ApprovalService::new(&monitor, &step_up, settings.approvals),
-            jobs: TaskTracker::new(),
+            tasks: TaskTracker::new(),
             cancelled_waits: Arc::default(),
             #[cfg(feature = "test-hooks")]
             timeout_override: Arc::default(),
@@ -263,7 +278,8 @@ impl Control {
     }
 
     fn start_loops(&self, events: events::StoreQueue) {
-        let (core, monitor) = (&self.core, &self.monitor);
+        let core = &self.core;
+        let monitor = &self.monitor;
         let event_log = Arc::downgrade(&monitor.events);
         tokio::spawn(events::write_queued(event_log, core.log.clone(), events));
         for cluster in monitor.clusters.values() {
@@ -273,7 +289,7 @@ impl Control {
         core.loops.spawn(housekeeping::run(self.clone()));
         core.loops.spawn(monitor.clone().save_states());
         core.loops.spawn(monitor.clone().watch_hosts());
-        core.loops.spawn(problems::watch(monitor.clone()));
+        core.loops.spawn(issues::watch(monitor.clone()));
         core.loops.spawn(refusals::summarize(Arc::clone(core)));
         core.loops.spawn(anchor::save_checkpoints(Arc::clone(core)));
         core.loops
@@ -289,7 +305,9 @@ impl Control {
         self.maintenance.continue_loaded();
         self.plans.continue_loaded();
         self.policies.start();
-        loops.spawn(crate::restore::pause_work_after_restores(self.clone()));
+        loops.spawn(crate::backups::restore::pause_work_after_restores(
+            self.clone(),
+        ));
         loops.spawn(plans::defragmentation::run(self.plans.clone()));
         loops.spawn(self.snapshots.clone().run());
         loops.spawn(self.backups.clone().run());
@@ -299,14 +317,16 @@ impl Control {
     /// Stops polling and waits until the outcomes of running steps are recorded. Changes that are
     /// still open then are resumed after the next start.
     pub async fn stop(&self) {
-        let (core, events, jobs) = (&self.core, &self.monitor.events, &self.changes.jobs);
+        let core = &self.core;
+        let events = &self.monitor.events;
+        let tasks = &self.changes.tasks;
         core.stopping.cancel();
-        jobs.close();
-        if tokio::time::timeout(STOP_WAIT, jobs.wait()).await.is_err() {
+        tasks.close();
+        if tokio::time::timeout(STOP_WAIT, tasks.wait()).await.is_err() {
             tracing::warn!("changes are still open; the next start resumes them");
         }
         let unsaved = events.flush(EVENTS_WAIT).await;
-        core.summarize_refusals(true).await;
+        core.summarize_refusals().await;
         let generation = core.next_generation().await;
         let stopped = core.log.stopped(&self.version, generation, unsaved);
         if let Err(error) = stopped.await {
@@ -342,14 +362,22 @@ async fn open_core(
     database: &Database,
     lock: Option<File>,
 ) -> Result<Arc<Core>> {
-    let (clock, stopping) = (Arc::new(Clock::new()), CancellationToken::new());
-    let (reserve, is_offline) = (Arc::clone(&database.reserve), lock.is_none());
+    let clock = Arc::new(Clock::new());
+    let stopping = CancellationToken::new();
+    let reserve = Arc::clone(&database.reserve);
+    let is_offline = lock.is_none();
+    let signing = if is_offline {
+        Signing::AtOnce
+    } else {
+        Signing::EverySecond
+    };
     let log = Log::open(
-        (&data_dir, database.shared.as_deref().cloned()),
+        &data_dir,
+        database.shared.as_deref().cloned(),
         Arc::clone(&clock),
         reserve,
         stopping.clone(),
-        is_offline,
+        signing,
     )
     .await?;
     let anchor = AnchorTable(database.clone());
@@ -405,4 +433,51 @@ fn identity_services(access: &Access, database: &Database) -> (Accounts, SignIn,
         token_table: TokenTable(database.clone()),
     };
     (accounts, sign_in, step_up)
+}
+
+/// What [`Control`](crate::Control) needs to start.
+pub struct Settings {
+    pub data_dir: PathBuf,
+    /// `None`: the start takes it, or fails.
+    pub lock: Option<ServerLock>,
+    pub read_only: bool,
+    pub clusters: Vec<ClusterSetup>,
+    /// The DNS server for the names of hosts; `None`: the system's.
+    pub resolver: Option<Arc<dyn NameResolver>>,
+    pub version: String,
+    /// Idle and absolute lifetime of a session.
+    pub session_idle: Duration,
+    pub session_absolute: Duration,
+    /// Which changes need approval by other people.
+    pub approvals: ApprovalPolicy,
+    /// Where snapshots can be stored.
+    pub storage: Vec<StorageSettings>,
+    pub schedules: Vec<SnapshotSchedule>,
+    pub defragmentation: Vec<DefragmentSchedule>,
+    /// Roles of users without a local account; `None` if everyone has one.
+    pub role_mapping: Option<RoleMapping>,
+    /// Start of the digest of the configuration in use, for the audit log; `None` if there is none.
+    pub configuration: Option<String>,
+}
+
+impl Settings {
+    /// For commands on Quorate's own machine: without clusters.
+    pub(crate) fn offline(data_dir: PathBuf) -> Self {
+        Self {
+            data_dir,
+            lock: None,
+            read_only: false,
+            clusters: Vec::new(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            session_idle: Duration::from_secs(30 * 60),
+            session_absolute: Duration::from_secs(8 * 60 * 60),
+            approvals: ApprovalPolicy::default(),
+            storage: Vec::new(),
+            schedules: Vec::new(),
+            defragmentation: Vec::new(),
+            role_mapping: None,
+            resolver: None,
+            configuration: None,
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! The registry of clusters, their polling, history and activity. Does not depend on changes.
+//! The registry of clusters, their polling, lineage and activity. Does not depend on changes.
 
 use std::sync::Arc;
 
@@ -15,23 +15,24 @@ pub(crate) mod diagnosis;
 pub(crate) mod events;
 mod groups;
 pub(crate) mod hosts;
+pub(crate) mod issues;
 pub(crate) mod join_rules;
+pub(crate) mod known_addresses;
 pub(crate) mod member_names;
-pub(crate) mod problems;
-mod registry;
+pub(crate) mod poll_summary;
 pub(crate) mod states;
 pub(crate) mod store;
 pub(crate) mod viewers;
 pub(crate) mod watch;
 mod work;
 
+use clusters::Registry;
 use events::EventLog;
-use problems::{FailingReceivers, KnownProblems, ReloadStatus};
-use registry::Registry;
+use issues::{FailingReceivers, KnownIssues, ReloadStatus};
 use store::ClusterTable;
 pub(crate) use watch::{ClusterMonitor, POLL_WAIT};
 
-/// The monitored clusters: status, activity and problems.
+/// The monitored clusters: status, activity and issues.
 #[derive(Clone)]
 pub struct Monitor {
     pub(crate) core: Arc<Core>,
@@ -44,8 +45,8 @@ pub struct Monitor {
     pub(crate) cluster_table: ClusterTable,
     pub(crate) poll_slots: Arc<watch::PollSlots>,
     pub(crate) identities: Arc<watch::Identities>,
-    /// Problems of Quorate itself.
-    pub(crate) known_problems: Arc<KnownProblems>,
+    /// Issues of Quorate itself.
+    pub(crate) known_issues: Arc<KnownIssues>,
     /// Receivers of notifications that cannot be reached.
     pub(crate) failing_receivers: Arc<FailingReceivers>,
     /// Why the scheduled backup of Quorate fails.
@@ -53,4 +54,23 @@ pub struct Monitor {
     pub(crate) reload_status: Arc<Mutex<ReloadStatus>>,
     /// Reserved disk space, in use while the disk is full.
     pub(crate) reserve: Arc<Reserve>,
+}
+
+/// Splits `cluster/group`; names of clusters contain no slash.
+pub(crate) fn split_group(name: &str) -> (&str, Option<&str>) {
+    match name.split_once('/') {
+        Some((cluster, group)) => (cluster, Some(group)),
+        None => (name, None),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn splits_cluster_and_group() {
+        assert_eq!(split_group("many"), ("many", None));
+        assert_eq!(split_group("many/a/b"), ("many", Some("a/b")));
+    }
 }

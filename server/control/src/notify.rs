@@ -8,13 +8,14 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use quorate_domain::text;
-use quorate_model::{ClusterName, ClusterSelector, ClusterSummary, Issue, Severity, Timestamp};
+use quorate_model::{
+    ClusterName, ClusterSelector, ClusterSummary, EventKind, Issue, Severity, Timestamp,
+};
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::Instant};
 
 use crate::{Core, Monitor, Result, approvals::ApprovalService};
 
-mod activity;
 mod receiver_state;
 mod relevant;
 pub(crate) mod store;
@@ -132,7 +133,10 @@ impl Notifications {
 
     /// Notifies these receivers from now on, each independently. One with a known name continues where it was.
     pub async fn set_receivers(&self, receivers: Vec<Arc<dyn NotificationReceiver>>) {
-        let names: Vec<&str> = receivers.iter().map(|it| &*it.settings().name).collect();
+        let names: Vec<&str> = receivers
+            .iter()
+            .map(|receiver| &*receiver.settings().name)
+            .collect();
         self.receivers
             .lock()
             .retain(|name, _| names.contains(&&**name));
@@ -189,9 +193,9 @@ impl Notifications {
                 .filter(|cluster| cluster.recoveries().iter().any(|plan| plan.has_started));
             let current = CurrentIssues {
                 requests_for_approval: self.approvals.notifications(),
-                recovering: recovering.map(|it| it.name().clone()).collect(),
+                recovering: recovering.map(|monitor| monitor.name().clone()).collect(),
                 of_clusters: clusters.map(|cluster| cluster.row(now)).collect(),
-                of_quorate: self.monitor.own_issues(false),
+                of_quorate: self.monitor.own_issues_without_causes(),
                 is_complete: Instant::now() >= *self.complete_at.lock(),
             };
             self.issues.send_replace(Arc::new(current));
@@ -236,8 +240,10 @@ impl Delivery {
             let now = self.service.core.now();
             let selector = &self.receiver.settings().selector;
             let is_monitored = |name: &ClusterName| {
-                let mut clusters = current.of_clusters.iter();
-                clusters.any(|it| it.name == *name && selector.covers(name, &it.tags))
+                current
+                    .of_clusters
+                    .iter()
+                    .any(|cluster| cluster.name == *name && selector.covers(name, &cluster.tags))
             };
             self.state.end_unmonitored(is_monitored, now);
             let severity = self.receiver.settings().severity;
@@ -257,7 +263,8 @@ impl Delivery {
 
     /// Saves the state if it differs from `saved`.
     async fn save(&self, saved: &mut ReceiverState) {
-        let (name, durable) = (&self.receiver.settings().name, self.state.durable());
+        let name = &self.receiver.settings().name;
+        let durable = self.state.durable();
         if durable == *saved {
             return;
         }
@@ -274,13 +281,15 @@ impl Delivery {
     fn visible(&self, current: &CurrentIssues) -> Vec<receiver_state::Located> {
         let settings = self.receiver.settings();
         let own_failure = text::notification_fails(&settings.name);
-        let (clusters, open) = (current.of_clusters.iter(), self.state.open());
-        let clusters = clusters.filter(|it| settings.selector.covers(&it.name, &it.tags));
+        let clusters = current.of_clusters.iter();
+        let open = self.state.open();
+        let clusters =
+            clusters.filter(|cluster| settings.selector.covers(&cluster.name, &cluster.tags));
         let of_clusters = clusters.flat_map(|cluster| {
             let known = open
                 .iter()
-                .filter(|it| it.cluster.as_ref() == Some(&cluster.name));
-            let known: Vec<&Issue> = known.map(|it| &it.issue).collect();
+                .filter(|notified| notified.cluster.as_ref() == Some(&cluster.name));
+            let known: Vec<&Issue> = known.map(|notified| &notified.issue).collect();
             let is_recovering = current.recovering.contains(&cluster.name);
             let issues = relevant::issues(&cluster.issues, cluster.verdict, is_recovering, &known);
             let issues = issues.into_iter();
@@ -340,7 +349,7 @@ impl Delivery {
         )
         .increment(1);
         if result.is_ok() {
-            activity::record(&self.service.monitor, name, &notification.issues);
+            record_delivery(&self.service.monitor, name, &notification.issues);
         }
         let mut failing = self.service.monitor.failing_receivers.0.lock();
         match result {
@@ -364,4 +373,38 @@ impl Delivery {
             }
         }
     }
+}
+
+/// Issues that an event names; the others are counted.
+const NAMED: usize = 3;
+
+/// One event for each cluster, because a reader may not see the others.
+fn record_delivery(monitor: &Monitor, receiver: &str, issues: &[NotifiedIssue]) {
+    let mut by_cluster: BTreeMap<ClusterName, (Vec<String>, u64, u64)> = BTreeMap::new();
+    for issue in issues {
+        let cluster = issue.cluster.clone().unwrap_or_default();
+        let (started, more, ended) = by_cluster.entry(cluster).or_default();
+        match issue.ended_at {
+            Some(_) => *ended += 1,
+            None if started.len() < NAMED => started.push(issue.issue.text.clone()),
+            None => *more += 1,
+        }
+    }
+    let now = monitor.core.now();
+    let events = by_cluster
+        .into_iter()
+        .map(|(cluster, (started, more, ended))| {
+            let receiver = receiver.to_owned();
+            (
+                cluster,
+                now,
+                EventKind::Notified {
+                    receiver,
+                    started,
+                    more,
+                    ended,
+                },
+            )
+        });
+    monitor.events.add_all(events);
 }

@@ -11,7 +11,7 @@ use quorate_audit_log::Draft;
 use quorate_domain::{permission::allows, plan, policy::Restraint};
 use quorate_model::{
     ClusterName, MaintenanceEnd, Permission, Plan, PlanState,
-    audit::{EntryKind, Outcome},
+    audit::{AuditAction, EntryKind, Outcome},
 };
 use serde_json::json;
 use store::WorkTable;
@@ -20,6 +20,7 @@ use crate::{
     Blocks, Changes, ControlError, Core, Current, Database, DefragmentSchedule, Maintenances,
     Monitor, Operator, Page, Result, Snapshots,
     approvals::{ApprovalService, Requester, Subject},
+    plans::store::WorkRow,
 };
 
 mod activity;
@@ -33,7 +34,6 @@ mod preview;
 pub(crate) mod recovery;
 mod restart;
 mod run;
-mod start;
 pub(crate) mod store;
 mod submit;
 
@@ -90,19 +90,19 @@ impl Plans {
     /// # Errors
     /// `NotFound` also for plans of clusters `operator` may not see; `Store`.
     pub async fn get(&self, operator: &Operator, id: &str) -> Result<Plan> {
-        let open = self.open.lock().get(id).map(|it| it.plan());
+        let open = self.open.lock().get(id).map(|run| run.plan());
         let found = match open {
             Some(plan) => Some(plan),
             None => self.table.by_id::<Plan>(id).await?,
         };
-        let found = found.filter(|it| self.monitor.sees(operator, &it.cluster));
+        let found = found.filter(|plan| self.monitor.sees(operator, &plan.cluster));
         found.ok_or_else(|| ControlError::not_found("plan", id))
     }
 
     /// The plans that have not ended, oldest first.
     #[must_use]
     pub fn open(&self, operator: &Operator) -> Vec<Plan> {
-        let is_visible = |it: &Plan| self.monitor.sees(operator, &it.cluster);
+        let is_visible = |plan: &Plan| self.monitor.sees(operator, &plan.cluster);
         self.all_open().into_iter().filter(is_visible).collect()
     }
 
@@ -119,10 +119,10 @@ impl Plans {
     ) -> Result<Page<Plan>> {
         let page = self
             .table
-            .page::<Plan>(&self.monitor, operator, cluster, (after, limit));
-        let page = page.await?;
+            .page::<Plan>(&self.monitor, operator, cluster, after, limit)
+            .await?;
         let open = self.open.lock();
-        Ok(page.map(|saved| open.get(&saved.id).map_or(saved, |it| it.plan())))
+        Ok(page.map(|saved| open.get(&saved.id).map_or(saved, |run| run.plan())))
     }
 
     /// Whether the grants of `operator` permit every step of `plan`.
@@ -130,7 +130,7 @@ impl Plans {
     pub fn allows(&self, operator: &Operator, plan: &Plan) -> bool {
         let scope = self.monitor.scope(&plan.cluster);
         let scope = Some(scope.get());
-        permissions(plan).all(|it| allows(&operator.grants, it, scope))
+        permissions(plan).all(|permission| allows(&operator.grants, permission, scope))
     }
 
     /// Reads the open plans. Their clusters show them from now on.
@@ -180,15 +180,9 @@ impl Plans {
         requester: &Requester,
         draft: Option<Draft>,
     ) -> Result<()> {
-        let (table, is_open) = (&self.table, !plan.state.is_final());
-        let row = (plan.id.as_str(), &plan.cluster, is_open);
-        table
-            .record_and_save(
-                &self.core,
-                draft,
-                row,
-                (&store::document_of(&plan), requester),
-            )
+        let row = WorkRow::Plan(&plan);
+        self.table
+            .record_and_save(&self.core, draft, row, requester)
             .await?;
         self.show(run, plan);
         Ok(())
@@ -199,11 +193,9 @@ impl Plans {
         self.restrain_policy(&plan);
         activity::record_plan(&self.monitor, Some(run.plan().state), &plan);
         self.approvals.track(Subject::Plan(&plan));
-        let (cluster, group, has_ended) = (
-            plan.cluster.clone(),
-            plan.group.clone(),
-            plan.state.is_final(),
-        );
+        let cluster = plan.cluster.clone();
+        let group = plan.group.clone();
+        let has_ended = plan.state.is_final();
         let program = self.monitor.clusters.get(&cluster);
         // Under this lock, so that two plans of a cluster cannot publish an old state of each other.
         let mut open = self.open.lock();
@@ -239,7 +231,7 @@ impl Plans {
     }
 
     pub(crate) fn all_open(&self) -> Vec<Plan> {
-        self.open.lock().values().map(|it| it.plan()).collect()
+        self.open.lock().values().map(|run| run.plan()).collect()
     }
 
     /// Whether the plan with this ID has not ended.
@@ -260,7 +252,7 @@ fn permissions(plan: &Plan) -> impl Iterator<Item = Permission> + use<> {
 }
 
 /// An audit entry about `plan`: by `operator`, or by Quorate.
-fn draft(operator: Option<&Operator>, action: &str, plan: &Plan, what: &str) -> Draft {
+fn draft(operator: Option<&Operator>, action: AuditAction, plan: &Plan, what: &str) -> Draft {
     let text = format!("{}: {what}", plan.title);
     let mut draft = match operator {
         Some(operator) => Draft::by(operator, EntryKind::Console, action, text),

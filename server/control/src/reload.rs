@@ -3,26 +3,27 @@
 //! A cluster that keeps its driver keeps its monitor, so nothing that runs on it notices more than the new
 //! settings. A cluster with another driver is redirected: it starts again from its saved state.
 
-use std::sync::Arc;
+use std::{fmt, sync::Arc};
 
 use quorate_audit_log::Draft;
-use quorate_model::{ClusterName, PlanState, audit::Outcome};
+use quorate_domain::text::listed;
+use quorate_model::{
+    ClusterName, PlanState,
+    audit::{AuditAction, Outcome},
+};
 use quorate_object_storage::StorageSettings;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::sync::OwnedRwLockWriteGuard;
 
 use crate::{
     ApprovalPolicy, ClusterSetup, Control, ControlError, DefragmentSchedule, NotificationReceiver,
-    Reloaded, Result, SnapshotLimits, SnapshotSchedule,
+    Result, SnapshotLimits, SnapshotSchedule,
     monitor::{
-        ClusterMonitor,
-        clusters::{self, CheckedSetup},
-        problems::ReloadStatus,
-        store::SavedClusterState,
+        ClusterMonitor, clusters, issues::ReloadStatus, store::SavedClusterState,
+        watch::CheckedSetup,
     },
 };
-
-const ACTION: &str = "configuration_reloaded";
 
 /// The part of the configuration that applies without a restart.
 pub struct Reload {
@@ -53,7 +54,7 @@ impl Control {
         };
         let leaving = self.monitor.clusters.values();
         let leaving: Vec<_> = leaving
-            .filter(|monitor| !setups.iter().any(|it| is_kept(monitor, it)))
+            .filter(|monitor| !setups.iter().any(|setup| is_kept(monitor, setup)))
             .collect();
         let _no_requests = leaving
             .iter()
@@ -62,7 +63,8 @@ impl Control {
                     .map_err(|work| cannot_leave(monitor, &work))
             })
             .collect::<Result<Vec<_>>>()?;
-        let (mut kept, mut arriving) = (Vec::new(), Vec::new());
+        let mut kept = Vec::new();
+        let mut arriving = Vec::new();
         for setup in setups {
             let name = &setup.registration.name;
             match self.monitor.clusters.get(name) {
@@ -75,7 +77,10 @@ impl Control {
         }
         let _no_requests_either = self.require_no_takeover(&kept, &arriving)?;
 
-        let mut entry = Draft::console(ACTION, reload.summary.to_string());
+        let mut entry = Draft::console(
+            AuditAction::ConfigurationReloaded,
+            reload.summary.to_string(),
+        );
         entry.outcome = Some(Outcome::Succeeded);
         entry.sent = json!({"configuration": reload.version, "changes": reload.summary});
         self.core.log.append(entry).await?;
@@ -106,7 +111,7 @@ impl Control {
     /// succeeds.
     pub async fn reject_configuration(&self, why: &str) {
         let text = format!("The configuration was not reloaded: {why}");
-        let mut entry = Draft::console(ACTION, text);
+        let mut entry = Draft::console(AuditAction::ConfigurationReloaded, text);
         entry.outcome = Some(Outcome::Refused);
         self.core.refused(entry).await;
         self.monitor.reload_status.lock().rejected = Some(why.to_owned());
@@ -120,12 +125,14 @@ impl Control {
         kept: &[(Arc<ClusterMonitor>, CheckedSetup)],
         arriving: &[(CheckedSetup, SavedClusterState)],
     ) -> Result<Vec<OwnedRwLockWriteGuard<()>>> {
-        let were_read_only = kept.iter().filter(|it| it.0.registration().read_only);
+        let were_read_only = kept
+            .iter()
+            .filter(|(monitor, _)| monitor.registration().read_only);
         let mut candidates = arriving
             .iter()
-            .map(|it| &it.0)
-            .chain(were_read_only.map(|it| &it.1));
-        let Some(writable) = candidates.find(|it| !it.registration.read_only) else {
+            .map(|(setup, _)| setup)
+            .chain(were_read_only.map(|(_, setup)| setup));
+        let Some(writable) = candidates.find(|setup| !setup.registration.read_only) else {
             return Ok(Vec::new());
         };
         let require_idle = |monitor: &ClusterMonitor| {
@@ -138,8 +145,12 @@ impl Control {
                 hint: "Wait for its end or cancel it, or set `read_only` for both.",
             })
         };
-        let read_only = kept.iter().filter(|it| it.1.registration.read_only);
-        read_only.map(|it| require_idle(&it.0)).collect()
+        let read_only = kept
+            .iter()
+            .filter(|(_, setup)| setup.registration.read_only);
+        read_only
+            .map(|(monitor, _)| require_idle(monitor))
+            .collect()
     }
 
     /// Requires that no work is open on the cluster, and keeps it so until the result is dropped. The error
@@ -165,15 +176,22 @@ impl Control {
     /// A proposal does not count: its policy withdraws it.
     fn open_work(&self, cluster: &ClusterName) -> Option<String> {
         let mut plans = self.plans.all_open().into_iter();
-        let plan = plans.find(|it| it.cluster == *cluster && it.state != PlanState::Proposed);
+        let plan = plans.find(|plan| plan.cluster == *cluster && plan.state != PlanState::Proposed);
         let maintenance = || {
             let mut open = self.maintenance.all_open().into_iter();
-            open.find(|it| it.members.iter().any(|member| member.cluster == *cluster))
+            open.find(|maintenance| {
+                maintenance
+                    .members
+                    .iter()
+                    .any(|member| member.cluster == *cluster)
+            })
         };
-        let change = || self.changes.cache.open(|it| it == cluster).pop();
-        plan.map(|it| format!("the plan \"{}\" ({})", it.title, it.id))
-            .or_else(|| maintenance().map(|it| format!("the maintenance {}", it.id)))
-            .or_else(|| change().map(|it| format!("the change {}", it.id)))
+        let change = || self.changes.cache.open(|name| name == cluster).pop();
+        plan.map(|plan| format!("the plan \"{}\" ({})", plan.title, plan.id))
+            .or_else(|| {
+                maintenance().map(|maintenance| format!("the maintenance {}", maintenance.id))
+            })
+            .or_else(|| change().map(|change| format!("the change {}", change.id)))
     }
 
     async fn exchange_clusters(
@@ -186,7 +204,10 @@ impl Control {
             let name = monitor.name();
             self.policies.end(name).await;
             service.stop_polling(monitor).await;
-            if arriving.iter().any(|it| it.0.registration.name == *name) {
+            if arriving
+                .iter()
+                .any(|(setup, _)| setup.registration.name == *name)
+            {
                 self.notifications.expect_issues_again()
             } else {
                 service.remove(name)
@@ -212,5 +233,36 @@ fn cannot_leave(monitor: &ClusterMonitor, work: &str) -> ControlError {
     ControlError::WrongState {
         what: format!("cluster {name} cannot be removed or redirected while {work} is open"),
         hint: "Wait for its end or cancel it, or keep the cluster's kind and addresses.",
+    }
+}
+
+/// The difference between two configurations, without any values.
+/// An item is a named block (`cluster blue`) or a section.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reloaded {
+    pub added: Vec<String>,
+    pub changed: Vec<String>,
+    pub removed: Vec<String>,
+    /// The keys that differ from those at the start, and that only a restart applies.
+    pub needs_restart: Vec<String>,
+}
+
+impl fmt::Display for Reloaded {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("Reloaded the configuration.")?;
+        let parts = [
+            ("Added", &self.added),
+            ("Changed", &self.changed),
+            ("Removed", &self.removed),
+            ("Restart Quorate to apply", &self.needs_restart),
+        ];
+        let mut parts = parts
+            .iter()
+            .filter(|(_, items)| !items.is_empty())
+            .peekable();
+        if parts.peek().is_none() {
+            return out.write_str(" No key has changed.");
+        }
+        parts.try_for_each(|(verb, items)| write!(out, " {verb} {}.", listed(items)))
     }
 }

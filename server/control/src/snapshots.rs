@@ -10,36 +10,35 @@ use std::{
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::permission::allows;
-use quorate_model::{ClusterName, Permission};
+use quorate_model::{ClusterName, Permission, audit::AuditAction};
 use quorate_object_storage::{Digest, StorageSettings};
+use restore_tests::with_test;
+use store::{SNAPSHOTS, SnapshotRow, with_file};
 use tokio::sync::{Notify, OwnedMutexGuard};
 
 use crate::{
-    ControlError, Core, Current, Monitor, Operator, Result, StepUp,
+    ControlError, Core, Current, Monitor, Operator, Page, Result, Snapshot, StepUp,
     auth::step_up::{ProofId, ProtectedAction, add_evidence},
-    monitor::{ClusterMonitor, clusters::ClusterScope},
+    monitor::{ClusterMonitor, watch::ClusterScope},
 };
 
 mod copies;
 pub(crate) mod data;
-mod expiry;
 mod histories;
 mod inventory;
 mod keeper;
-mod list;
 mod local;
-mod plan;
 mod restore_tests;
 mod restoring;
 pub(crate) mod schedules;
+mod settings;
 mod status;
 pub(crate) mod store;
 
-pub use histories::HeldSnapshots;
 use inventory::Reading;
 pub use local::SnapshotLimits;
-pub use plan::SnapshotSchedule;
-pub(crate) use plan::{ScheduleState, SnapshotSettings};
+pub use settings::SnapshotSchedule;
+pub(crate) use settings::{ScheduleState, SnapshotSettings};
 use store::SnapshotTable;
 
 /// How often failed copies are repeated.
@@ -64,7 +63,10 @@ pub(crate) fn remove_partial(data_dir: &Path) {
         .flatten()
         .flatten()
         .map(|file| file.path());
-    for path in paths.filter(|path| path.extension().is_some_and(|it| it == "part")) {
+    for path in paths.filter(|path| {
+        path.extension()
+            .is_some_and(|extension| extension == "part")
+    }) {
         if let Err(error) = std::fs::remove_file(&path) {
             tracing::warn!(%error, file = %path.display(), "cannot remove a partial snapshot");
         }
@@ -85,7 +87,7 @@ pub struct Snapshots {
     pub(crate) monitor: Monitor,
     step_up: StepUp,
     pub(crate) snapshot_table: SnapshotTable,
-    pub(crate) plan: Arc<Current<SnapshotSettings>>,
+    pub(crate) settings: Arc<Current<SnapshotSettings>>,
     local: Arc<local::LocalFiles>,
     summaries: Arc<Mutex<BTreeMap<ClusterName, status::Summary>>>,
     /// Why a storage could not be listed for a cluster, by the name of the storage.
@@ -109,7 +111,7 @@ enum Occasion {
 /// What applies to the snapshots of one cluster at one moment. A reload must not change it halfway through a
 /// comparison: other rules would decide about what was listed.
 struct Rules {
-    plan: Arc<SnapshotSettings>,
+    settings: Arc<SnapshotSettings>,
     scope: ClusterScope,
 }
 
@@ -118,7 +120,7 @@ impl Snapshots {
         monitor: Monitor,
         step_up: StepUp,
         snapshot_table: SnapshotTable,
-        plan: SnapshotSettings,
+        settings: SnapshotSettings,
     ) -> Self {
         Self {
             core: Arc::clone(&monitor.core),
@@ -127,7 +129,7 @@ impl Snapshots {
             monitor,
             step_up,
             snapshot_table,
-            plan: Arc::new(Current::new(plan)),
+            settings: Arc::new(Current::new(settings)),
             local: Arc::default(),
             summaries: Arc::default(),
             unlisted: Arc::default(),
@@ -135,14 +137,14 @@ impl Snapshots {
         }
     }
 
-    /// Copies that have not begun look up their storage in the new plan. Deletions under the old one end.
+    /// Copies that have not begun look up their storage in the new settings. Deletions under the old ones end.
     pub(crate) fn set_plan(
         &self,
         storages: Vec<StorageSettings>,
         schedules: Vec<SnapshotSchedule>,
     ) {
-        let states = Arc::clone(&self.plan.get().states);
-        self.plan.set(SnapshotSettings {
+        let states = Arc::clone(&self.settings.get().states);
+        self.settings.set(SnapshotSettings {
             storages,
             schedules,
             states,
@@ -151,13 +153,17 @@ impl Snapshots {
 
     /// After a reload: updates the issues now, and lists the storages soon.
     pub(crate) async fn follow_configuration(&self) {
-        let plan = self.plan.get();
+        let settings = self.settings.get();
         self.unlisted.lock().retain(|(cluster, storage), _| {
             let scope = self.monitor.scope(cluster);
-            plan.storages_for(scope.get()).any(|it| it.name == *storage)
+            settings
+                .storages_for(scope.get())
+                .any(|known| known.name == *storage)
         });
         let is_registered = |cluster: &ClusterName| self.monitor.clusters.get(cluster).is_some();
-        self.summaries.lock().retain(|it, _| is_registered(it));
+        self.summaries
+            .lock()
+            .retain(|cluster, _| is_registered(cluster));
         for monitor in self.monitor.clusters.values() {
             if let Err(error) = self.update_status(&monitor).await {
                 tracing::warn!(%error, cluster = %monitor.name(), "cannot read the snapshots");
@@ -211,14 +217,14 @@ impl Snapshots {
 
     fn rules(&self, monitor: &ClusterMonitor) -> Rules {
         Rules {
-            plan: self.plan.get(),
+            settings: self.settings.get(),
             scope: monitor.scope(),
         }
     }
 
     /// Whether no reload has come since `rules` were read.
     fn still_apply(&self, rules: &Rules, monitor: &ClusterMonitor) -> bool {
-        Arc::ptr_eq(&rules.plan, &self.plan.get())
+        Arc::ptr_eq(&rules.settings, &self.settings.get())
             && rules.scope.get() == monitor.scope().get()
             && !monitor.evicted.is_cancelled()
     }
@@ -226,7 +232,8 @@ impl Snapshots {
     /// Compares the rows with each storage, then deletes what no rule keeps. Nothing is deleted from a storage
     /// that could not be listed.
     async fn compare_and_delete(&self, monitor: &ClusterMonitor, occasion: Occasion) -> Result<()> {
-        let (cluster, table) = (monitor.name(), &self.snapshot_table);
+        let cluster = monitor.name();
+        let table = &self.snapshot_table;
         let rules = self.rules(monitor);
         let _one = self.lock(cluster).await;
         // The snapshots that a recovery saves must not displace the one that it restores.
@@ -234,7 +241,7 @@ impl Snapshots {
             let permit = self.core.log.deletion_permit().await;
             permit.filter(|_| monitor.recoveries().is_empty() && self.still_apply(&rules, monitor))
         };
-        for settings in rules.plan.storages_for(rules.scope.get()) {
+        for settings in rules.settings.storages_for(rules.scope.get()) {
             if !self.still_apply(&rules, monitor) {
                 break;
             }
@@ -244,7 +251,7 @@ impl Snapshots {
             if let Some(storage) = compared.filter(|_| occasion == Occasion::NewSnapshot)
                 && let Some(permit) = permit().await
             {
-                self.delete_expired((monitor, &rules), (settings, &storage), &permit)
+                self.delete_expired(monitor, &rules, settings, &storage, &permit)
                     .await?;
             }
         }
@@ -278,7 +285,7 @@ impl Snapshots {
             .iter()
             .any(|grant| quorate_domain::permission::roles_with(download).contains(&grant.role));
         let refuse = |cluster| {
-            let action = "snapshot_downloaded";
+            let action = AuditAction::SnapshotDownloaded;
             self.monitor
                 .access
                 .not_allowed(operator, download, action, cluster)
@@ -316,7 +323,7 @@ impl Snapshots {
             snapshot.cluster,
             snapshot.at.in_words()
         );
-        let mut draft = Draft::access(operator, "snapshot_downloaded", text);
+        let mut draft = Draft::access(operator, AuditAction::SnapshotDownloaded, text);
         draft.cluster = Some(snapshot.cluster.clone());
         draft.change = Some(snapshot.change);
         add_evidence(&mut draft, evidence.as_ref());
@@ -333,5 +340,57 @@ impl Snapshots {
         let scope = self.monitor.scope(cluster);
         let place = Some(scope.get());
         allows(&operator.grants, permission, place)
+    }
+}
+
+impl Snapshots {
+    /// Snapshots of the clusters that `operator` may see, or of one of them, newest first.
+    ///
+    /// # Errors
+    /// `NotFound` also for clusters `operator` may not see; `Store`.
+    pub async fn list(
+        &self,
+        operator: &Operator,
+        cluster: Option<&str>,
+        after: Option<&str>,
+        limit: u32,
+    ) -> Result<Page<Snapshot>> {
+        let database = &self.snapshot_table.0;
+        let clusters = self
+            .monitor
+            .listed_clusters(operator, cluster, &SNAPSHOTS, database)
+            .await?;
+        let page: Page<SnapshotRow> = SNAPSHOTS.page(database, &clusters, after, limit).await?;
+        Ok(page.map(|row| self.shown(with_file(row))))
+    }
+
+    /// The last snapshots that Quorate relies on, of each cluster that `operator` may see. Those of one cluster
+    /// are newest first.
+    #[must_use]
+    pub fn newest_of_each_cluster(&self, operator: &Operator) -> Vec<Snapshot> {
+        let summaries = self.summaries.lock();
+        let visible = self.monitor.visible_clusters(operator);
+        let visible = visible.filter_map(|monitor| summaries.get(monitor.name()));
+        visible.flat_map(|summary| summary.recent.clone()).collect()
+    }
+
+    /// # Errors
+    /// `NotFound` also for snapshots of clusters that `operator` may not see; `Store`.
+    pub async fn get(&self, operator: &Operator, id: &str) -> Result<Snapshot> {
+        let found = self.snapshot_table.by_id(id).await?;
+        let seen = found.filter(|snapshot| self.monitor.sees(operator, &snapshot.cluster));
+        seen.map(|snapshot| self.shown(snapshot))
+            .ok_or_else(|| ControlError::not_found("snapshot", id))
+    }
+
+    fn shown(&self, mut snapshot: Snapshot) -> Snapshot {
+        let summaries = self.summaries.lock();
+        let Some(summary) = summaries.get(&snapshot.cluster) else {
+            return snapshot;
+        };
+        let mut held = summary.held.iter();
+        snapshot.held =
+            snapshot.exists() && held.any(|held| Some(held.history.as_str()) == snapshot.history());
+        with_test(snapshot, &summary.restore_tests)
     }
 }

@@ -4,7 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::{Draft, console, retention};
-use quorate_model::{AuthMethod, Source, Timestamp, audit::EntryKind};
+use quorate_model::{
+    AuthMethod, Source, Timestamp,
+    audit::{AuditAction, EntryKind},
+};
 
 use crate::{
     AuditLog, Changes, NotificationReceiver, Notifications, Result, Retention, Schedules, Snapshots,
@@ -19,7 +22,13 @@ impl AuditLog {
         let mut actor = console();
         // Like a person's entry: their identity is encrypted.
         actor.means = AuthMethod::Token;
-        let draft = Draft::new(EntryKind::Console, "rehearsed", actor, source, text);
+        let draft = Draft::new(
+            EntryKind::Console,
+            AuditAction::BackupStarted,
+            actor,
+            source,
+            text,
+        );
         Ok(self.core.log.append(draft).await?.seq)
     }
 
@@ -62,7 +71,7 @@ impl Schedules {
         while !self.has_progress() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
-        for state in self.snapshots.plan.get().states.lock().values_mut() {
+        for state in self.snapshots.settings.get().states.lock().values_mut() {
             for progress in state.progress.values_mut() {
                 progress.since = progress.since.minus_ms(MONTH_MS);
                 progress.done_up_to = progress.done_up_to.minus_ms(MONTH_MS);
@@ -78,10 +87,10 @@ impl Schedules {
     }
 
     fn has_progress(&self) -> bool {
-        let plan = self.snapshots.plan.get();
-        let states = plan.states.lock();
+        let settings = self.snapshots.settings.get();
+        let states = settings.states.lock();
         let begun = states.values().filter(|state| !state.progress.is_empty());
-        begun.count() == plan.schedules.len()
+        begun.count() == settings.schedules.len()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Moves JSON documents that cannot be read from the store to a file next to it. One such row would
+//! Moves JSON documents that are damaged or too new from the store to a file next to it. One such row would
 //! fail every query that meets it, and an open change would keep its slot forever. A row that may have held
 //! something back leaves a block in its place.
 
@@ -11,13 +11,13 @@ use std::{
 };
 
 use quorate_database::{
-    Connection, FromValue as _, Query, Value as Stored, query, query_as, query_scalar,
+    Connection, Document, FromValue as _, Query, Value as Stored, query, query_as, query_scalar,
 };
 use quorate_model::{
     Change, Event, Grant, Maintenance, Membership, Plan, RestoreTest, UnreadableKind,
     UnreadableWork,
 };
-use serde::de::DeserializeOwned;
+use serde::de::Error as _;
 use serde_json::{Value, json};
 use sqlx::AssertSqlSafe;
 
@@ -25,10 +25,10 @@ use crate::{
     ClusterSetup, ControlError, Database, Result, Snapshot,
     approvals::Requester,
     base::{data_files::UNREADABLE_FILE, database::read_only_connection},
-    changes::{jobs::StepResponse, pending::ApprovalRequest},
-    monitor::watch::{PollSummary, SavedAddresses},
+    changes::{running::StepResponse, store::ApprovalRequest},
+    monitor::{known_addresses::SavedAddresses, poll_summary::PollSummary},
     notify::ReceiverState,
-    plans::{blocks, policies::SavedPolicy, store::is_intact_plan},
+    plans::{blocks, policies::SavedPolicy, store::check_plan},
     snapshots::ScheduleState,
 };
 
@@ -39,12 +39,12 @@ struct Column {
     name: &'static str,
     /// The SQL value that replaces an unreadable one; `None` deletes the row.
     replacement: Option<&'static str>,
-    is_readable: fn(&str) -> bool,
+    decode: fn(&str) -> serde_json::Result<()>,
 }
 
 const DELETE_ROW: Option<&str> = None;
 const UNKNOWN: Option<&str> = Some("NULL");
-const NO_ROLES: Option<&str> = Some("'[]'");
+const NO_ROLES: Option<&str> = Some(r#"'{"version":1,"data":[]}'"#);
 
 const COLUMNS: &[Column] = &[
     column::<Vec<Grant>>("accounts", "grants", NO_ROLES),
@@ -61,7 +61,7 @@ const COLUMNS: &[Column] = &[
     column::<Maintenance>("maintenance", "document", DELETE_ROW),
     column::<Requester>("maintenance", "requester", DELETE_ROW),
     Column {
-        is_readable: is_intact_plan,
+        decode: check_plan,
         ..column::<Plan>("plans", "document", DELETE_ROW)
     },
     column::<Requester>("plans", "requester", DELETE_ROW),
@@ -72,7 +72,7 @@ const COLUMNS: &[Column] = &[
     column::<ScheduleState>("schedules", "state", DELETE_ROW),
 ];
 
-const fn column<T: DeserializeOwned>(
+const fn column<T: Document<Database>>(
     table: &'static str,
     name: &'static str,
     replacement: Option<&'static str>,
@@ -81,12 +81,8 @@ const fn column<T: DeserializeOwned>(
         table,
         name,
         replacement,
-        is_readable: is_readable::<T>,
+        decode: |text| T::decode(text).map(drop),
     }
-}
-
-fn is_readable<T: DeserializeOwned>(text: &str) -> bool {
-    serde_json::from_str::<T>(text).is_ok()
 }
 
 /// The unreadable work that blocks one of `setups` now, or would after the next start. Only reads the store.
@@ -144,7 +140,7 @@ async fn unreadable_open_work(
         let select = query_as(AssertSqlSafe(format!("SELECT {}, {rows}", column.name)));
         let rows: Vec<(Stored, String, String)> = select.fetch_all(&mut *connection).await?;
         for (value, id, cluster) in rows {
-            if !column.accepts(&value) {
+            if column.check(&value).is_err() {
                 found.insert(UnreadableWork {
                     kind,
                     id,
@@ -160,7 +156,7 @@ pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<(
     // The blocks come first, so that no crash can free anything.
     let open_work = async { unreadable_open_work(&mut database.read.acquire().await?).await };
     for work in open_work.await.map_err(ControlError::store(DOING))? {
-        blocks::save(database, &work, false).await?;
+        blocks::save(database, &work, blocks::AuditStatus::Unrecorded).await?;
     }
     let file = directory.join(UNREADABLE_FILE);
     for column in COLUMNS {
@@ -169,7 +165,8 @@ pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<(
         if values.is_empty() {
             continue;
         }
-        let (table, rows) = (column.table, values.len());
+        let table = column.table;
+        let rows = values.len();
         tracing::error!(table, rows, "moving unreadable rows to {UNREADABLE_FILE}");
         let saved = column.save(&file, &values);
         saved.map_err(ControlError::file(&file))?;
@@ -179,16 +176,20 @@ pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<(
 }
 
 impl Column {
-    fn accepts(&self, value: &Stored) -> bool {
-        matches!(value, Stored::Text(Some(text)) if (self.is_readable)(text))
+    fn check(&self, value: &Stored) -> serde_json::Result<()> {
+        match value {
+            Stored::Text(Some(text)) => (self.decode)(text),
+            _ => Err(serde_json::Error::custom("the value is not UTF-8 text")),
+        }
     }
 
     async fn unreadable(&self, database: &Database) -> sqlx::Result<Vec<Stored>> {
-        let (table, name) = (self.table, self.name);
+        let table = self.table;
+        let name = self.name;
         let select = format!("SELECT {name} FROM {table} WHERE {name} IS NOT NULL");
         let mut unreadable = Vec::new();
         let check = |value: Stored| {
-            if !self.accepts(&value) {
+            if self.check(&value).is_err() {
                 unreadable.push(value);
             }
         };
@@ -202,16 +203,19 @@ impl Column {
         let mut options = OpenOptions::new();
         let mut file = options.create(true).append(true).mode(0o600).open(file)?;
         for value in values {
+            let error = self.check(value).err().map(|error| error.to_string());
             let bytes = Vec::from_value(value).unwrap_or_default();
             let value = String::from_utf8_lossy(&bytes);
-            let line = json!({ "table": self.table, "column": self.name, "value": value });
+            let line =
+                json!({ "table": self.table, "column": self.name, "error": error, "value": value });
             file.write_all(format!("{line}\n").as_bytes())?;
         }
         file.sync_all()
     }
 
     async fn remove(&self, database: &Database, values: &[Stored]) -> Result<()> {
-        let (table, name) = (self.table, self.name);
+        let table = self.table;
+        let name = self.name;
         let change = match self.replacement {
             Some(value) => format!("UPDATE {table} SET {name} = {value}"),
             None => format!("DELETE FROM {table}"),
@@ -225,5 +229,62 @@ impl Column {
                 .await?;
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    /// The columns with texts or bytes that are not JSON. One without a table may be in any.
+    const PLAIN: &[&str] = &[
+        "account",
+        "cluster",
+        "hash",
+        "id",
+        "kind",
+        "made_by",
+        "name",
+        "person",
+        "accounts.password",
+        "break_glass.reason",
+        "changes.state",
+        "cluster_states.state",
+        "events.at",
+        "idempotency.actor",
+        "idempotency.change",
+        "idempotency.digest",
+        "idempotency.key",
+        "log_anchor.checkpoint",
+        "passkeys.credential",
+        "passkeys.key",
+        "probe.filling",
+        "sessions.peer",
+        "sessions.user_agent",
+        "snapshots.file",
+        "tokens.creator",
+        "tokens.emergency",
+    ];
+
+    #[tokio::test]
+    async fn every_column_is_plain_or_a_document() {
+        let directory = tempfile::tempdir().unwrap();
+        let database = Database::open(directory.path(), None).await.unwrap();
+        let columns = query_as::<(String, String)>(
+            "SELECT t.name, c.name FROM sqlite_master AS t, pragma_table_info(t.name) AS c
+             WHERE t.type = 'table' AND c.type IN ('TEXT', 'BLOB')",
+        );
+        let columns = database.rows(DOING, columns).await.unwrap();
+        assert!(columns.len() > COLUMNS.len());
+        for (table, name) in columns {
+            let path = format!("{table}.{name}");
+            let is_plain = PLAIN.contains(&name.as_str()) || PLAIN.contains(&path.as_str());
+            let is_document = COLUMNS
+                .iter()
+                .any(|column| column.table == table && column.name == name);
+            assert_ne!(is_plain, is_document, "list {path} in COLUMNS or in PLAIN");
+        }
     }
 }

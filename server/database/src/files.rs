@@ -1,4 +1,4 @@
-//! Modes of files and directories.
+//! Private files and directories, and the free space of their disk.
 
 use std::{
     fs::{DirBuilder, File, OpenOptions, Permissions},
@@ -53,5 +53,28 @@ pub fn replace_file(file: &Path, mut content: impl io::Read) -> io::Result<()> {
 pub fn make_group_readable(file: &File) {
     if let Err(error) = file.set_permissions(Permissions::from_mode(0o640)) {
         tracing::warn!("cannot make a file readable by the group: {error}");
+    }
+}
+
+/// Bytes that Quorate may still write to the disk of `path`, without the blocks reserved for root.
+///
+/// # Errors
+/// The error of the system call, for example if `path` does not exist.
+pub fn free_bytes(path: &Path) -> std::io::Result<u64> {
+    let disk = rustix::fs::statvfs(path)?;
+    Ok(disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::free_bytes;
+
+    #[test]
+    fn reports_free_space_of_existing_paths_only() {
+        let directory = tempfile::tempdir().unwrap();
+        assert!(free_bytes(directory.path()).unwrap() > 0);
+        assert!(free_bytes(&directory.path().join("missing")).is_err());
     }
 }

@@ -1,13 +1,13 @@
 //! SQLite and PostgreSQL as Quorate uses them: durable writes, one writer at a time, separate readers and
 //! numbered migrations. Each crate owns its tables, and writes its SQL once, as SQLite reads it.
-//! `postgres/dialect.rs` lists what may be used beyond the standard.
+//! `dialect.rs` lists what may be used beyond the standard.
 //!
 //! sqlx's own `Any` driver does not serve: it neither translates placeholders nor reads SQLite's booleans,
 //! and its connections cannot be tied to a lock.
 
-mod builder;
 mod connection;
-mod disk;
+mod dialect;
+mod document;
 mod files;
 mod links;
 mod pool;
@@ -19,23 +19,22 @@ pub mod sqlite;
 mod state_files;
 mod value;
 
-pub use builder::QueryBuilder;
 pub use connection::{Connection, Transaction};
-pub use disk::free_bytes;
-pub use files::{make_group_readable, private_directory, private_file, replace_file};
+pub use document::Document;
+pub use files::{free_bytes, make_group_readable, private_directory, private_file, replace_file};
 pub use links::{FileAccess, open_without_foreign_links};
-pub use pool::Pool;
+pub use pool::{Pool, SharedDatabase};
 pub use postgres::{
-    Postgres, SharedDatabase,
+    Postgres,
     import::import,
     inspection::PostgresFacts,
     lease::{Candidate, Lease, LeaseState},
 };
-pub use query::{Executor, Query, query, query_as, query_scalar};
+pub use query::{Executor, Query, QueryBuilder, query, query_as, query_scalar};
 pub use reserve::Reserve;
 pub use schema::{Guard, Migration, Schema};
 pub use state_files::StateFiles;
-pub use value::{FromRow, FromValue, Json, Row, ToValue, Value};
+pub use value::{FromRow, FromValue, SqlRow, TextList, ToValue, Value};
 
 /// Another process (a command next to the running server) may hold the write lock for a short time.
 pub const BUSY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
@@ -51,22 +50,6 @@ pub async fn probe(connection: &mut Connection) -> sqlx::Result<()> {
     let delete = query("DELETE FROM probe");
     delete.execute(&mut *transaction).await?;
     transaction.commit().await
-}
-
-/// Parses stored JSON; an invalid document is a decoding error of the store.
-///
-/// # Errors
-/// `Decode`.
-pub fn from_json<T: serde::de::DeserializeOwned>(text: &str) -> sqlx::Result<T> {
-    serde_json::from_str(text).map_err(|error| sqlx::Error::Decode(Box::new(error)))
-}
-
-/// Formats a value as JSON for the store.
-///
-/// # Errors
-/// `Encode`.
-pub fn to_json<T: serde::Serialize>(value: &T) -> sqlx::Result<String> {
-    serde_json::to_string(value).map_err(|error| sqlx::Error::Encode(Box::new(error)))
 }
 
 /// The integers of both databases are signed.

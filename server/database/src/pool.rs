@@ -3,19 +3,25 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use sqlx::{PgPool, SqlitePool};
+use sqlx::{Executor as _, PgPool, SqlitePool, postgres::PgPoolOptions};
 
 use crate::{
     Connection, Executor, Lease, Postgres, Transaction,
     connection::Link,
-    query::{RowSink, Statement},
+    query::{BoundStatement, RowSink},
 };
+
+/// In each of the two pools that read from PostgreSQL.
+const READERS: u32 = 4;
+/// After five runs of a statement, PostgreSQL may keep one plan for all values, which reads the whole audit log
+/// for a rare one.
+const POOL_SETTINGS: &str = "SET plan_cache_mode = force_custom_plan";
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub struct Pool(Arc<Source>);
+pub struct Pool(Arc<PoolSource>);
 
-pub(crate) enum Source {
+pub(crate) enum PoolSource {
     Sqlite(SqlitePool),
     PostgresReaders(PgPool, Postgres),
     /// That of a command.
@@ -24,8 +30,23 @@ pub(crate) enum Source {
 }
 
 impl Pool {
-    pub(crate) fn new(source: Source) -> Self {
+    pub(crate) fn new(source: PoolSource) -> Self {
         Self(Arc::new(source))
+    }
+
+    fn of_postgres(
+        postgres: &Postgres,
+        size: u32,
+        source: fn(PgPool, Postgres) -> PoolSource,
+    ) -> sqlx::Result<Self> {
+        let pool = PgPoolOptions::new()
+            .max_connections(size)
+            .acquire_timeout(crate::BUSY_TIMEOUT)
+            .after_connect(|connection, _| {
+                Box::pin(async move { connection.execute(POOL_SETTINGS).await.map(|_| ()) })
+            })
+            .connect_lazy_with(postgres.options()?);
+        Ok(Self::new(source(pool, postgres.clone())))
     }
 
     /// # Errors
@@ -36,9 +57,10 @@ impl Pool {
     }
 
     async fn acquire_unboxed(&self) -> sqlx::Result<Connection> {
-        Ok(Connection::new(match &*self.0 {
-            Source::Sqlite(pool) => Link::PooledSqlite(pool.acquire().await?),
-            Source::PostgresReaders(pool, postgres) | Source::PostgresWriter(pool, postgres) => {
+        let link = match &*self.0 {
+            PoolSource::Sqlite(pool) => Link::PooledSqlite(pool.acquire().await?),
+            PoolSource::PostgresReaders(pool, postgres)
+            | PoolSource::PostgresWriter(pool, postgres) => {
                 Link::PooledPostgres(match pool.acquire().await {
                     // The password may have been rotated.
                     Err(sqlx::Error::Database(_)) => {
@@ -48,8 +70,9 @@ impl Pool {
                     acquired => acquired?,
                 })
             }
-            Source::Lock(lease) => Link::Lock(lease.session().await),
-        }))
+            PoolSource::Lock(lease) => return Ok(lease.connection().await),
+        };
+        Ok(Connection::new(link))
     }
 
     /// See [`Connection::begin`].
@@ -63,30 +86,71 @@ impl Pool {
     /// Waits until SQLite has closed its files. Connections to PostgreSQL end with the pool: closing them
     /// could wait for a server that is gone.
     pub async fn close(&self) {
-        if let Source::Sqlite(pool) = &*self.0 {
+        if let PoolSource::Sqlite(pool) = &*self.0 {
             pool.close().await;
         }
     }
 }
 
 impl<'c> Executor<'c> for &'c Pool {
-    fn run<'e>(self, statement: Statement, sink: RowSink<'e>) -> BoxFuture<'e, sqlx::Result<u64>>
+    fn run<'e>(
+        self,
+        statement: BoundStatement,
+        sink: RowSink<'e>,
+    ) -> BoxFuture<'e, sqlx::Result<u64>>
     where
         'c: 'e,
     {
         Box::pin(async move {
-            if matches!(*self.0, Source::Sqlite(_) | Source::PostgresReaders(..)) {
+            if matches!(
+                *self.0,
+                PoolSource::Sqlite(_) | PoolSource::PostgresReaders(..)
+            ) {
                 return (&mut self.acquire().await?).run(statement, sink).await;
             }
-            // A transaction, so that it cannot run in the middle of another process's. SQLite does that itself.
-            let mut transaction = self.begin().await?;
-            match (&mut *transaction).run(statement, sink).await {
-                Ok(changed) => transaction.commit().await.map(|()| changed),
-                Err(error) => {
-                    let _ends_anyway = transaction.rollback().await;
-                    Err(error)
-                }
-            }
+            self.acquire()
+                .await?
+                .run_in_transaction(statement, sink)
+                .await
         })
+    }
+}
+
+/// The connections of one process to the database that all instances share. Cheap to clone.
+#[derive(Clone)]
+pub struct SharedDatabase {
+    pub read: Pool,
+    /// For the audit log: its searches take long, and must leave connections for checking sessions.
+    pub read_log: Pool,
+    /// In a server, it is the connection that holds the lock: an instance that lost it writes nothing.
+    pub write: Pool,
+    /// `None` in a command.
+    pub lease: Option<Lease>,
+}
+
+impl SharedDatabase {
+    /// # Errors
+    /// Those of [`Postgres::connect`].
+    pub async fn open(postgres: &Postgres, lease: Option<Lease>) -> sqlx::Result<Self> {
+        let write = match &lease {
+            Some(lease) => Pool::new(PoolSource::Lock(lease.clone())),
+            None => {
+                // A pool would try until its timeout, and then hide the cause.
+                postgres.connect().await?.close().await?;
+                Pool::of_postgres(postgres, 1, PoolSource::PostgresWriter)?
+            }
+        };
+        Ok(Self {
+            read: Pool::of_postgres(postgres, READERS, PoolSource::PostgresReaders)?,
+            read_log: Pool::of_postgres(postgres, READERS, PoolSource::PostgresReaders)?,
+            write,
+            lease,
+        })
+    }
+
+    /// False in a server that may have lost the lock.
+    #[must_use]
+    pub fn is_active(&self) -> bool {
+        self.lease.as_ref().is_none_or(Lease::is_valid)
     }
 }

@@ -7,24 +7,16 @@ use std::{
     time::Duration,
 };
 
-use futures::{TryStreamExt as _, future::BoxFuture};
-use sqlx::{
-    AssertSqlSafe, Column as _, ConnectOptions as _, Either, Executor as _, PgConnection, PgPool,
-    Row as _, TypeInfo as _,
-    postgres::{PgConnectOptions, PgPoolOptions, PgRow},
-};
+use futures::future::BoxFuture;
+use sqlx::{ConnectOptions as _, postgres::PgConnectOptions};
 use url::Url;
 
 use crate::{
-    Connection, Lease, Pool, Row, Value,
-    connection::Link,
-    misconfigured,
-    pool::Source,
-    query::{RowSink, Statement},
-    query_as, replace_file,
+    Connection,
+    connection::{Link, within},
+    misconfigured, query_as, replace_file,
 };
 
-pub(crate) mod dialect;
 pub(crate) mod import;
 pub(crate) mod inspection;
 pub(crate) mod lease;
@@ -35,11 +27,6 @@ use tunnel::Tunnel;
 /// In the data directory. It has the path of the file with the URL, so that commands find the database.
 const POINTER_FILE: &str = "postgresql";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// In each of the two pools.
-const READERS: u32 = 4;
-/// After five runs of a statement, PostgreSQL may keep one plan for all values, which reads the whole audit log
-/// for a rare one.
-const POOL_SETTINGS: &str = "SET plan_cache_mode = force_custom_plan";
 /// The first version with `idle_session_timeout`.
 const MIN_VERSION: i64 = 14;
 /// sqlx would ignore others, and log their values.
@@ -56,14 +43,6 @@ const URL_PARAMETERS: [&str; 11] = [
     "sslrootcert",
     "user",
 ];
-
-/// One process writes at a time, as with SQLite. One that freezes meanwhile loses its connection, and a
-/// commit waits for the disk whatever the server's default is.
-pub(crate) const BEGIN_WRITING: &str = "BEGIN ISOLATION LEVEL READ COMMITTED;
-    SET LOCAL lock_timeout = '8s';
-    SET LOCAL idle_in_transaction_session_timeout = '6s';
-    SELECT set_config('synchronous_commit', 'on', TRUE) WHERE current_setting('synchronous_commit') = 'off';
-    SELECT pg_advisory_xact_lock(1903521650, 2)";
 
 /// A PostgreSQL database. Its URL is a secret, and is read from the file for each new connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -199,112 +178,4 @@ impl Postgres {
             }))
         }))
     }
-
-    fn pool(&self, size: u32, source: fn(PgPool, Self) -> Source) -> sqlx::Result<Pool> {
-        let pool = PgPoolOptions::new().max_connections(size);
-        let pool = pool.acquire_timeout(crate::BUSY_TIMEOUT);
-        let pool = pool.after_connect(|connection, _| {
-            Box::pin(async move { connection.execute(POOL_SETTINGS).await.map(|_| ()) })
-        });
-        Ok(Pool::new(source(
-            pool.connect_lazy_with(self.options()?),
-            self.clone(),
-        )))
-    }
-}
-
-/// The connections of one process to the database that all instances share. Cheap to clone.
-#[derive(Clone)]
-pub struct SharedDatabase {
-    pub read: Pool,
-    /// For the audit log: its searches take long, and must leave connections for checking sessions.
-    pub read_log: Pool,
-    /// In a server, it is the connection that holds the lock: an instance that lost it writes nothing.
-    pub write: Pool,
-    /// `None` in a command.
-    pub lease: Option<Lease>,
-}
-
-impl SharedDatabase {
-    /// # Errors
-    /// Those of [`Postgres::connect`].
-    pub async fn open(postgres: &Postgres, lease: Option<Lease>) -> sqlx::Result<Self> {
-        let write = match &lease {
-            Some(lease) => lease.pool(),
-            None => {
-                // A pool would try until its timeout, and then hide the cause.
-                postgres.connect().await?.close().await?;
-                postgres.pool(1, Source::PostgresWriter)?
-            }
-        };
-        Ok(Self {
-            read: postgres.pool(READERS, Source::PostgresReaders)?,
-            read_log: postgres.pool(READERS, Source::PostgresReaders)?,
-            write,
-            lease,
-        })
-    }
-
-    /// False in a server that may have lost the lock.
-    #[must_use]
-    pub fn is_active(&self) -> bool {
-        self.lease.as_ref().is_none_or(Lease::is_valid)
-    }
-}
-
-pub(crate) fn closed() -> sqlx::Error {
-    io::Error::new(
-        io::ErrorKind::NotConnected,
-        "the connection to the database was lost",
-    )
-    .into()
-}
-
-/// A connection that was cut off reports no error by itself.
-pub(crate) async fn within<T>(
-    timeout: Duration,
-    work: impl Future<Output = sqlx::Result<T>>,
-) -> sqlx::Result<T> {
-    let done = tokio::time::timeout(timeout, work).await;
-    done.unwrap_or_else(|_late| {
-        let text = format!(
-            "no response from the database within {} s",
-            timeout.as_secs()
-        );
-        Err(io::Error::new(io::ErrorKind::TimedOut, text).into())
-    })
-}
-
-pub(crate) async fn run(
-    connection: &mut PgConnection,
-    statement: Statement,
-    sink: RowSink<'_>,
-) -> sqlx::Result<u64> {
-    let mut query = sqlx::query(AssertSqlSafe(dialect::statement(statement.sql.as_str())));
-    for value in statement.values {
-        query = match value {
-            Value::Integer(it) => query.bind(it),
-            // No text in PostgreSQL has this character, and a search for it must not be an error.
-            Value::Text(it) => query.bind(it.map(|text| text.replace('\0', "\u{fffd}"))),
-            Value::Bytes(it) => query.bind(it),
-        };
-    }
-    let (mut results, mut names, mut changed) = (connection.fetch_many(query), None, 0);
-    while let Some(result) = results.try_next().await? {
-        match result {
-            Either::Left(done) => changed += done.rows_affected(),
-            Either::Right(row) => sink(Row::of(&row, &mut names, value)?)?,
-        }
-    }
-    Ok(changed)
-}
-
-fn value(row: &PgRow, index: usize) -> sqlx::Result<Value> {
-    Ok(match row.try_column(index)?.type_info().name() {
-        "INT8" => Value::Integer(row.try_get(index)?),
-        "INT4" => Value::Integer(row.try_get::<Option<i32>, _>(index)?.map(i64::from)),
-        "BOOL" => Value::Integer(row.try_get::<Option<bool>, _>(index)?.map(i64::from)),
-        "BYTEA" => Value::Bytes(row.try_get(index)?),
-        _ => Value::Text(row.try_get(index)?),
-    })
 }

@@ -1,23 +1,27 @@
 //! Statements with their values, for either database. The names are those of sqlx.
 
 use futures::future::BoxFuture;
-use sqlx::{SqlSafeStr, SqlStr};
+use sqlx::{AssertSqlSafe, SqlSafeStr, SqlStr, error::BoxDynError};
 
-use crate::{FromRow, FromValue, Row, ToValue, Value};
+use crate::{FromRow, FromValue, SqlRow, ToValue, Value};
 
 /// SQL with the placeholders `?` or `?N`, and their values.
-pub struct Statement {
+pub struct BoundStatement {
     pub(crate) sql: SqlStr,
     pub(crate) values: Vec<Value>,
 }
 
 /// Takes the rows of a statement one by one.
-pub(crate) type RowSink<'a> = &'a mut (dyn FnMut(Row) -> sqlx::Result<()> + Send);
+pub(crate) type RowSink<'a> = &'a mut (dyn FnMut(SqlRow) -> sqlx::Result<()> + Send);
 
 /// A pool or a connection.
 pub trait Executor<'c>: Send + Sized {
     /// Returns the number of changed rows.
-    fn run<'e>(self, statement: Statement, sink: RowSink<'e>) -> BoxFuture<'e, sqlx::Result<u64>>
+    fn run<'e>(
+        self,
+        statement: BoundStatement,
+        sink: RowSink<'e>,
+    ) -> BoxFuture<'e, sqlx::Result<u64>>
     where
         'c: 'e;
 }
@@ -26,8 +30,8 @@ pub trait Executor<'c>: Send + Sized {
 #[must_use = "a query does nothing until it is executed"]
 pub struct Query<T = ()> {
     /// The error of a value that could not be bound.
-    pub(crate) statement: sqlx::Result<Statement>,
-    pub(crate) read: fn(&Row) -> sqlx::Result<T>,
+    pub(crate) statement: sqlx::Result<BoundStatement>,
+    pub(crate) read: fn(&SqlRow) -> sqlx::Result<T>,
 }
 
 /// A statement whose rows are ignored.
@@ -45,9 +49,11 @@ pub fn query_scalar<T: FromValue>(sql: impl SqlSafeStr) -> Query<T> {
 }
 
 impl<T> Query<T> {
-    fn new(sql: impl SqlSafeStr, read: fn(&Row) -> sqlx::Result<T>) -> Self {
-        let (sql, values) = (sql.into_sql_str(), Vec::new());
-        let statement = Ok(Statement { sql, values });
+    fn new(sql: impl SqlSafeStr, read: fn(&SqlRow) -> sqlx::Result<T>) -> Self {
+        let statement = Ok(BoundStatement {
+            sql: sql.into_sql_str(),
+            values: Vec::new(),
+        });
         Self { statement, read }
     }
 
@@ -79,7 +85,7 @@ impl<T> Query<T> {
         mut take: impl FnMut(T) + Send,
     ) -> sqlx::Result<()> {
         let read = self.read;
-        let mut sink = |row: Row| read(&row).map(&mut take);
+        let mut sink = |row: SqlRow| read(&row).map(&mut take);
         executor.run(self.statement?, &mut sink).await.map(|_| ())
     }
 }
@@ -106,5 +112,77 @@ impl<T: Send> Query<T> {
     pub async fn fetch_one<'c>(self, executor: impl Executor<'c>) -> sqlx::Result<T> {
         let row = self.fetch_optional(executor).await?;
         row.ok_or(sqlx::Error::RowNotFound)
+    }
+}
+
+/// A statement whose text depends on its values: filters, lists, and many rows at once. Takes only constant
+/// text, so no value can become SQL.
+pub struct QueryBuilder {
+    sql: String,
+    values: Vec<Result<Value, BoxDynError>>,
+}
+
+impl QueryBuilder {
+    #[must_use]
+    pub fn new(sql: &'static str) -> Self {
+        Self {
+            sql: sql.to_owned(),
+            values: Vec::new(),
+        }
+    }
+
+    pub fn push(&mut self, sql: &'static str) -> &mut Self {
+        self.sql.push_str(sql);
+        self
+    }
+
+    pub fn push_bind(&mut self, value: impl ToValue) -> &mut Self {
+        self.values.push(value.to_value());
+        self.push("?")
+    }
+
+    /// Adds `(?, ?, …)`. There must be at least one value.
+    pub fn push_list(&mut self, values: impl IntoIterator<Item = impl ToValue>) -> &mut Self {
+        let mut separator = "(";
+        for value in values {
+            self.push(separator).push_bind(value);
+            separator = ", ";
+        }
+        self.push(")")
+    }
+
+    /// Adds `VALUES (…), (…)`. There must be at least one row.
+    pub fn push_rows(
+        &mut self,
+        rows: impl IntoIterator<Item = impl IntoIterator<Item = Value>>,
+    ) -> &mut Self {
+        let mut separator = " VALUES ";
+        for row in rows {
+            self.push(separator).push_list(row);
+            separator = ", ";
+        }
+        self
+    }
+
+    pub fn build(self) -> Query {
+        self.finish(query)
+    }
+
+    pub fn build_query_as<T: FromRow>(self) -> Query<T> {
+        self.finish(query_as)
+    }
+
+    pub fn build_query_scalar<T: FromValue>(self) -> Query<T> {
+        self.finish(query_scalar)
+    }
+
+    fn finish<T>(self, new: fn(AssertSqlSafe<String>) -> Query<T>) -> Query<T> {
+        let mut query = new(AssertSqlSafe(self.sql));
+        let values: Result<Vec<Value>, _> = self.values.into_iter().collect();
+        query.statement = query.statement.and_then(|mut statement| {
+            statement.values = values.map_err(sqlx::Error::Encode)?;
+            Ok(statement)
+        });
+        query
     }
 }

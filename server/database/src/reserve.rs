@@ -14,7 +14,7 @@ use std::{
 use quorate_limits::DISK_RESERVE;
 use rustix::fs::{FallocateFlags, fallocate};
 
-use crate::disk;
+use crate::free_bytes;
 
 const FILE: &str = "disk-reserve";
 /// Below this many free bytes the next write could fail.
@@ -54,7 +54,7 @@ impl Reserve {
 
     /// Call this before writing: it releases the reserve if the disk is full.
     pub fn release_if_full(&self) {
-        let full = disk::free_bytes(&self.directory).is_ok_and(|free| free < NEEDED);
+        let full = free_bytes(&self.directory).is_ok_and(|free| free < NEEDED);
         if full && std::fs::remove_file(&self.file).is_ok() {
             tracing::error!("the disk is full: the reserve is in use, and changes are refused");
             DISK_RESERVE.count_reached();
@@ -63,7 +63,7 @@ impl Reserve {
 
     /// Creates the reserve again once there is room.
     pub fn restore(&self) {
-        let roomy = disk::free_bytes(&self.directory).is_ok_and(|free| free >= Self::wanted());
+        let roomy = free_bytes(&self.directory).is_ok_and(|free| free >= Self::wanted());
         if !self.is_in_use() || !roomy {
             return;
         }

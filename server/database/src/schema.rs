@@ -1,6 +1,17 @@
 //! Tables as numbered migrations, written once for both databases.
 
-use crate::{Connection, misconfigured, postgres::dialect, query, query_scalar, signed};
+use crate::{Connection, dialect, misconfigured, query, query_scalar, signed};
+
+/// The table of [`crate::probe`].
+const PROBE: &str = "CREATE TABLE probe (filling BLOB) STRICT;";
+
+/// Only PostgreSQL has them.
+const COMMON_TABLES: &str = "
+    CREATE TABLE schema_versions (name TEXT PRIMARY KEY, version INTEGER NOT NULL) STRICT;
+    CREATE TABLE state_files (name TEXT PRIMARY KEY, content BLOB NOT NULL) STRICT;
+    CREATE TABLE active_instance (
+        term INTEGER PRIMARY KEY, renewals INTEGER NOT NULL, has_stopped INTEGER NOT NULL
+    ) STRICT;";
 
 /// The tables of one crate.
 pub struct Schema {
@@ -28,6 +39,30 @@ pub struct Guard {
 }
 
 impl Guard {
+    fn for_postgres(&self) -> String {
+        let Self {
+            name,
+            event,
+            table,
+            when,
+            message,
+        } = self;
+        let each_row = format!(
+            "CREATE OR REPLACE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql AS $body$ BEGIN
+                 IF {when} THEN RAISE EXCEPTION '{message}'; END IF;
+                 RETURN COALESCE(NEW, OLD);
+             END $body$;
+             CREATE TRIGGER {name} BEFORE {event} ON {table} FOR EACH ROW EXECUTE FUNCTION {name}();"
+        );
+        match *event {
+            "DELETE" => format!(
+                "{each_row} CREATE TRIGGER {name}_at_once BEFORE TRUNCATE ON {table}
+                     EXECUTE FUNCTION refuse_truncate('{message}');"
+            ),
+            _ => each_row,
+        }
+    }
+
     fn for_sqlite(&self) -> String {
         let Self {
             name,
@@ -57,7 +92,7 @@ impl Schema {
     pub(crate) async fn migrate_in(&self, transaction: &mut Connection) -> sqlx::Result<()> {
         let is_postgres = transaction.is_postgres();
         if is_postgres {
-            dialect::prepare(transaction).await?;
+            create_common_tables(transaction).await?;
         }
         let done = self.version(transaction).await?;
         let done = usize::try_from(done).unwrap_or(usize::MAX);
@@ -71,7 +106,8 @@ impl Schema {
         for migration in missing {
             let guards = migration.guards.iter();
             let script = if is_postgres {
-                dialect::tables(migration.tables) + &String::from_iter(guards.map(dialect::guard))
+                dialect::tables(migration.tables)
+                    + &String::from_iter(guards.map(Guard::for_postgres))
             } else {
                 migration.tables.to_owned() + &String::from_iter(guards.map(Guard::for_sqlite))
             };
@@ -88,12 +124,12 @@ impl Schema {
     /// # Errors
     /// An error of the database.
     pub async fn version(&self, connection: &mut Connection) -> sqlx::Result<u64> {
-        let version = match connection.is_postgres() {
-            true if !dialect::is_prepared(connection).await? => return Ok(0),
-            true => {
-                query_scalar("SELECT version FROM schema_versions WHERE name = ?").bind(self.name)
-            }
-            false => query_scalar("PRAGMA user_version"),
+        let version = if !connection.is_postgres() {
+            query_scalar("PRAGMA user_version")
+        } else if has_common_tables(connection).await? {
+            query_scalar("SELECT version FROM schema_versions WHERE name = ?").bind(self.name)
+        } else {
+            return Ok(0);
         };
         Ok(version.fetch_optional(connection).await?.unwrap_or(0))
     }
@@ -114,9 +150,9 @@ impl Schema {
 
     /// In order of their creation, so a table comes after those that it references.
     pub(crate) fn tables(&self) -> Vec<&'static str> {
-        let scripts = self.migrations.iter().map(|it| it.tables);
-        let starts = scripts.flat_map(|it| it.split("CREATE TABLE ").skip(1));
-        starts.filter_map(|it| it.split(' ').next()).collect()
+        let scripts = self.migrations.iter().map(|migration| migration.tables);
+        let starts = scripts.flat_map(|script| script.split("CREATE TABLE ").skip(1));
+        starts.filter_map(|start| start.split(' ').next()).collect()
     }
 
     /// Keeps the rows of PostgreSQL's tables in others whose names start with `prefix`, and starts again
@@ -136,5 +172,20 @@ impl Schema {
     }
 }
 
-/// The table of [`crate::probe`].
-pub(crate) const PROBE: &str = "CREATE TABLE probe (filling BLOB) STRICT;";
+pub(crate) async fn has_common_tables(connection: &mut Connection) -> sqlx::Result<bool> {
+    // `to_regclass` may miss a table that was created while this transaction waited for its lock.
+    let exists = query_scalar(
+        "SELECT EXISTS (SELECT 1 FROM pg_tables
+             WHERE tablename = 'schema_versions' AND schemaname = ANY (current_schemas(FALSE)))",
+    );
+    exists.fetch_one(connection).await
+}
+
+/// Creates what all schemas need in PostgreSQL. Call it in a transaction.
+pub(crate) async fn create_common_tables(connection: &mut Connection) -> sqlx::Result<()> {
+    if has_common_tables(connection).await? {
+        return Ok(());
+    }
+    let script = dialect::tables(COMMON_TABLES) + &dialect::tables(PROBE) + dialect::FUNCTIONS;
+    connection.script(&script).await
+}

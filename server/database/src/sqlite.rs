@@ -2,22 +2,14 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use futures::TryStreamExt as _;
 use sqlx::{
-    Column as _, ConnectOptions as _, Either, Executor as _, Row as _, SqliteConnection,
-    TypeInfo as _, ValueRef as _,
+    ConnectOptions as _,
     sqlite::{
-        SqliteConnectOptions, SqliteError, SqliteJournalMode, SqlitePoolOptions, SqliteRow,
-        SqliteSynchronous,
+        SqliteConnectOptions, SqliteError, SqliteJournalMode, SqlitePoolOptions, SqliteSynchronous,
     },
 };
 
-use crate::{
-    BUSY_TIMEOUT, Connection, Pool, Reserve, Row, Value,
-    connection::Link,
-    pool::Source,
-    query::{RowSink, Statement},
-};
+use crate::{BUSY_TIMEOUT, Connection, Pool, Reserve, connection::Link, pool::PoolSource};
 
 const READERS: u32 = 4;
 
@@ -79,7 +71,9 @@ pub async fn readers(
 }
 
 async fn pool(pool: SqlitePoolOptions, options: SqliteConnectOptions) -> sqlx::Result<Pool> {
-    Ok(Pool::new(Source::Sqlite(pool.connect_with(options).await?)))
+    Ok(Pool::new(PoolSource::Sqlite(
+        pool.connect_with(options).await?,
+    )))
 }
 
 /// SQLite's primary result code; `None` for other errors.
@@ -96,43 +90,4 @@ pub fn is_damage(error: &sqlx::Error) -> bool {
     const CORRUPT: u32 = 11;
     const NOT_A_DATABASE: u32 = 26;
     matches!(result_code(error), Some(CORRUPT | NOT_A_DATABASE))
-}
-
-pub(crate) async fn run(
-    connection: &mut SqliteConnection,
-    statement: Statement,
-    sink: RowSink<'_>,
-) -> sqlx::Result<u64> {
-    let mut query = sqlx::query(statement.sql);
-    for value in statement.values {
-        query = match value {
-            Value::Integer(it) => query.bind(it),
-            Value::Text(it) => query.bind(it),
-            Value::Bytes(it) => query.bind(it),
-        };
-    }
-    let (mut results, mut names, mut changed) = (connection.fetch_many(query), None, 0);
-    while let Some(result) = results.try_next().await? {
-        match result {
-            Either::Left(done) => changed += done.rows_affected(),
-            Either::Right(row) => sink(Row::of(&row, &mut names, value)?)?,
-        }
-    }
-    Ok(changed)
-}
-
-fn value(row: &SqliteRow, index: usize) -> sqlx::Result<Value> {
-    let raw = row.try_get_raw(index)?;
-    let kind = if raw.is_null() {
-        row.try_column(index)?.type_info().clone()
-    } else {
-        raw.type_info().into_owned()
-    };
-    let bytes = || row.try_get_unchecked(index).map(Value::Bytes);
-    match kind.name() {
-        "BLOB" => bytes(),
-        // SQLite does not check that a text is UTF-8.
-        "TEXT" => row.try_get(index).map(Value::Text).or_else(|_| bytes()),
-        _ => row.try_get(index).map(Value::Integer),
-    }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
 use sqlx::{Column as _, error::BoxDynError};
 
 /// `None` is SQL's NULL, which has a type in PostgreSQL.
@@ -29,8 +29,8 @@ pub trait FromValue: Sized {
     fn from_value(value: &Value) -> Result<Self, BoxDynError>;
 }
 
-/// A value that is stored as JSON text.
-pub struct Json<T>(pub T);
+/// The argument of `json_each`. To store JSON, use a [`Document`](crate::Document).
+pub struct TextList<'a, T>(pub &'a [T]);
 
 macro_rules! to_value {
     ($($type:ty => $variant:ident, $convert:expr;)*) => {$(
@@ -46,9 +46,9 @@ macro_rules! to_value {
 }
 
 to_value! {
-    i64 => Integer, |it| *it;
-    u32 => Integer, |it| i64::from(*it);
-    bool => Integer, |it| i64::from(*it);
+    i64 => Integer, |number| *number;
+    u32 => Integer, |number| i64::from(*number);
+    bool => Integer, |flag| i64::from(*flag);
     str => Text, str::to_owned;
     String => Text, String::clone;
     [u8] => Bytes, <[u8]>::to_vec;
@@ -79,7 +79,7 @@ impl<T: ToValue> ToValue for Option<T> {
     }
 }
 
-impl<T: Serialize> ToValue for Json<T> {
+impl<T: Serialize> ToValue for TextList<'_, T> {
     const NULL: Value = Value::Text(None);
 
     fn to_value(&self) -> Result<Value, BoxDynError> {
@@ -142,23 +142,14 @@ impl<T: FromValue> FromValue for Option<T> {
     }
 }
 
-impl<T: DeserializeOwned> FromValue for Json<T> {
-    fn from_value(value: &Value) -> Result<Self, BoxDynError> {
-        match value {
-            Value::Text(Some(text)) => Ok(Self(serde_json::from_str(text)?)),
-            _ => Err("expected a JSON text".into()),
-        }
-    }
-}
-
 /// One row of a result.
 #[derive(Clone)]
-pub struct Row {
+pub struct SqlRow {
     pub(crate) names: Arc<[String]>,
     pub(crate) values: Vec<Value>,
 }
 
-impl Row {
+impl SqlRow {
     /// Converts a row of sqlx. `names` keeps the names of the columns for the next row.
     pub(crate) fn of<R: sqlx::Row>(
         row: &R,
@@ -168,7 +159,7 @@ impl Row {
         let read_names = || {
             row.columns()
                 .iter()
-                .map(|it| it.name().to_owned())
+                .map(|column| column.name().to_owned())
                 .collect()
         };
         let values = (0..row.len()).map(|index| value(row, index));
@@ -199,11 +190,11 @@ impl Row {
 pub trait FromRow: Sized {
     /// # Errors
     /// `ColumnNotFound`, `ColumnDecode`.
-    fn from_row(row: &Row) -> sqlx::Result<Self>;
+    fn from_row(row: &SqlRow) -> sqlx::Result<Self>;
 }
 
-impl FromRow for Row {
-    fn from_row(row: &Row) -> sqlx::Result<Self> {
+impl FromRow for SqlRow {
+    fn from_row(row: &SqlRow) -> sqlx::Result<Self> {
         Ok(row.clone())
     }
 }
@@ -211,7 +202,7 @@ impl FromRow for Row {
 macro_rules! tuples {
     ($(($($type:ident $index:literal),*))*) => {$(
         impl<$($type: FromValue),*> FromRow for ($($type,)*) {
-            fn from_row(row: &Row) -> sqlx::Result<Self> {
+            fn from_row(row: &SqlRow) -> sqlx::Result<Self> {
                 Ok(($(row.at::<$type>($index)?,)*))
             }
         }

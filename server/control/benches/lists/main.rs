@@ -20,8 +20,8 @@ use quorate_model::{
     LeaderStatus, Registration, Thresholds,
     audit::{EntryKind, Filter},
 };
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 use serde::Serialize;
 use year::{CLUSTERS, SNAPSHOTS, Year};
 
@@ -33,7 +33,7 @@ const CLUSTER: &str = "cluster-0";
 /// Where a deep page begins: far from both ends.
 const MIDDLE: u32 = SNAPSHOTS / 2;
 
-fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
+fn settings(directory: &Path, clusters: &[SimulatedCluster]) -> Settings {
     let setups = clusters
         .iter()
         .enumerate()
@@ -52,6 +52,7 @@ fn settings(directory: &Path, clusters: &[Cluster]) -> Settings {
                 hosts: HostCommands::default(),
             },
             driver: cluster.driver(),
+            seeds: Vec::new(),
             join_allowed: Vec::new(),
             polling: PollIntervals::default(),
         });
@@ -104,7 +105,8 @@ fn with_schedule(directory: &Path, mut settings: Settings) -> Settings {
 }
 
 async fn take_snapshot(control: &Control) {
-    let (operator, action) = (control.access.command_line_operator(), Action::Snapshot);
+    let operator = control.access.command_line_operator();
+    let action = Action::Snapshot;
     let leader = || async {
         control
             .monitor
@@ -133,7 +135,7 @@ async fn take_snapshot(control: &Control) {
     wait::for_value("the snapshot", 60, running, |count| *count == 0).await;
 }
 
-async fn start_with_year(directory: &Path, clusters: &[Cluster]) -> (Control, Year) {
+async fn start_with_year(directory: &Path, clusters: &[SimulatedCluster]) -> (Control, Year) {
     let control = Control::start(settings(directory, clusters)).await.unwrap();
     let year = Year { end: control.now() };
     take_snapshot(&control).await;
@@ -155,7 +157,8 @@ async fn start_with_year(directory: &Path, clusters: &[Cluster]) -> (Control, Ye
         control.snapshots.take_inventory_for_tests().await;
     }
     // Quorate would report the added entries as tampering, so it checks and signs the log before.
-    let (operator, log) = (control.access.command_line_operator(), &control.audit_log);
+    let operator = control.access.command_line_operator();
+    let log = &control.audit_log;
     let checked_at = || async { log.status(&operator).await.unwrap().checked_at };
     wait::for_value("the check of the log", 60, checked_at, Option::is_some).await;
     log.sign(&operator).await.unwrap();
@@ -167,7 +170,10 @@ async fn start_with_year(directory: &Path, clusters: &[Cluster]) -> (Control, Ye
 fn processor_ms() -> f64 {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap();
     let fields = stat.rsplit_once(')').unwrap().1.split_whitespace();
-    let ticks = fields.skip(11).take(2).map(|it| it.parse::<f64>().unwrap());
+    let ticks = fields
+        .skip(11)
+        .take(2)
+        .map(|field| field.parse::<f64>().unwrap());
     ticks.sum::<f64>() * 10.0
 }
 
@@ -204,9 +210,12 @@ impl Table {
         name: &str,
         read: impl AsyncFn(&Operator) -> Result<T>,
     ) -> f64 {
-        let (mut line, mut longest) = (format!("| {name} |"), 0.0_f64);
+        let mut line = format!("| {name} |");
+        let mut longest = 0.0_f64;
         for operator in &self.operators {
-            let (began, before, mut calls) = (Instant::now(), processor_ms(), 0_u32);
+            let began = Instant::now();
+            let before = processor_ms();
+            let mut calls = 0_u32;
             while began.elapsed() < REPEAT_FOR {
                 let result = read(operator).await;
                 if !matches!(result, Err(ControlError::NotFound { .. })) {
@@ -234,19 +243,21 @@ impl Table {
 }
 
 async fn store_lists(table: &mut Table, control: &Control, year: &Year) {
-    let (snapshots, changes, monitor) = (&control.snapshots, &control.changes, &control.monitor);
+    let snapshots = &control.snapshots;
+    let changes = &control.changes;
+    let monitor = &control.monitor;
     let middle = Year::id(MIDDLE);
     for (page, after) in [("first page", None), ("deep page", Some(middle.as_str()))] {
-        let read = async |it: &Operator| snapshots.list(it, None, after, PAGE).await;
+        let read = async |operator: &Operator| snapshots.list(operator, None, after, PAGE).await;
         table.check(&format!("snapshots, {page}"), read).await;
-        let read = async |it: &Operator| changes.list(it, None, after, PAGE).await;
+        let read = async |operator: &Operator| changes.list(operator, None, after, PAGE).await;
         table.check(&format!("changes, {page}"), read).await;
     }
-    let read = async |it: &Operator| Ok(snapshots.newest_of_each_cluster(it));
+    let read = async |operator: &Operator| Ok(snapshots.newest_of_each_cluster(operator));
     table.check("last snapshots of each cluster", read).await;
-    let read = async |it: &Operator| control.schedules.list(it).await;
+    let read = async |operator: &Operator| control.schedules.list(operator).await;
     table.check("schedules", read).await;
-    let read = async |it: &Operator| monitor.events(it, None, PAGE).await;
+    let read = async |operator: &Operator| monitor.events(operator, None, PAGE).await;
     table.check("activity", read).await;
     for (page, from, after) in [
         ("first page", None, None),
@@ -260,7 +271,7 @@ async fn store_lists(table: &mut Table, control: &Control, year: &Year) {
             limit: PAGE,
             ..ActivityQuery::default()
         };
-        let read = async |it: &Operator| monitor.activity(it, &query).await;
+        let read = async |operator: &Operator| monitor.activity(operator, &query).await;
         table
             .check(&format!("activity of a cluster, {page}"), read)
             .await;
@@ -279,7 +290,8 @@ fn for_cluster_of(operator: &Operator, filter: &Filter) -> Filter {
 async fn audit_lists(table: &mut Table, control: &Control, year: &Year) {
     // The viewer of no cluster is refused before anything is read.
     table.operators.pop();
-    let (log, all) = (&control.audit_log, Filter::default());
+    let log = &control.audit_log;
+    let all = Filter::default();
     let day = Filter {
         from: Some(year.time(MIDDLE)),
         to: Some(year.time(MIDDLE + 24 * CLUSTERS)),
@@ -296,13 +308,13 @@ async fn audit_lists(table: &mut Table, control: &Control, year: &Year) {
         ("a rare kind", &refusals, None),
     ] {
         let after = cursor.unwrap_or(0);
-        let read = async |it: &Operator| {
-            log.entries(it, &for_cluster_of(it, filter), after, PAGE)
+        let read = async |operator: &Operator| {
+            log.entries(operator, &for_cluster_of(operator, filter), after, PAGE)
                 .await
         };
         table.check(&format!("audit entries, {page}"), read).await;
-        let read = async |it: &Operator| {
-            log.rows(it, &for_cluster_of(it, filter), cursor, PAGE)
+        let read = async |operator: &Operator| {
+            log.rows(operator, &for_cluster_of(operator, filter), cursor, PAGE)
                 .await
         };
         table.check(&format!("audit page, {page}"), read).await;
@@ -311,7 +323,10 @@ async fn audit_lists(table: &mut Table, control: &Control, year: &Year) {
         text: Some("nowhere".to_owned()),
         ..all
     };
-    let read = async |it: &Operator| log.rows(it, &for_cluster_of(it, &text), None, PAGE).await;
+    let read = async |operator: &Operator| {
+        log.rows(operator, &for_cluster_of(operator, &text), None, PAGE)
+            .await
+    };
     table
         .measure("audit search without a match (no limit)", read)
         .await;
@@ -320,7 +335,9 @@ async fn audit_lists(table: &mut Table, control: &Control, year: &Year) {
 #[tokio::main]
 async fn main() -> ExitCode {
     let directory = tempfile::tempdir().unwrap();
-    let clusters: Vec<Cluster> = (0..CLUSTERS).map(|_| Cluster::healthy(3, 0)).collect();
+    let clusters: Vec<SimulatedCluster> = (0..CLUSTERS)
+        .map(|_| SimulatedCluster::healthy(3, 0))
+        .collect();
     let (control, year) = start_with_year(directory.path(), &clusters).await;
     let mut table = Table::new(&control);
     store_lists(&mut table, &control, &year).await;

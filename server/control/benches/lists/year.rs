@@ -17,17 +17,17 @@ const BATCH: u32 = 2_400;
 /// Each snapshot has a change and an event.
 const STORE: [&str; 3] = [
     "INSERT INTO snapshots (id, cluster, document)
-     SELECT new.id, new.cluster, json_set(real.document, '$.id', new.id, '$.change', new.id,
-         '$.cluster', new.cluster, '$.at', new.at, '$.schedule', 'hourly', '$.copies',
+     SELECT new.id, new.cluster, json_set(real.document, '$.data.id', new.id, '$.data.change', new.id,
+         '$.data.cluster', new.cluster, '$.data.at', new.at, '$.data.schedule', 'hourly', '$.data.copies',
          json_array(json_object('storage', 'backups', 'state', 'stored', 'encrypted', json('false'))))
      FROM new, (SELECT document FROM snapshots ORDER BY id DESC LIMIT 1) AS real",
     "INSERT INTO changes (id, cluster, final, slot, document, state, intent_seq)
-     SELECT new.id, new.cluster, 1, 0, json_set(real.document, '$.id', new.id, '$.cluster', new.cluster),
+     SELECT new.id, new.cluster, 1, 0, json_set(real.document, '$.data.id', new.id, '$.data.cluster', new.cluster),
          real.state, real.intent_seq
      FROM new, (SELECT document, state, intent_seq FROM changes ORDER BY id DESC LIMIT 1) AS real",
     "INSERT INTO events (cluster, kind, document, at)
-     SELECT new.cluster, real.kind, json_set(real.document, '$.id', real.last + 1 + new.n - ?1,
-         '$.cluster', new.cluster, '$.at', new.at), new.at
+     SELECT new.cluster, real.kind, json_set(real.document, '$.data.id', real.last + 1 + new.n - ?1,
+         '$.data.cluster', new.cluster, '$.data.at', new.at), new.at
      FROM new, (SELECT kind, document, (SELECT MAX(id) FROM events) AS last FROM events
                 ORDER BY id LIMIT 1) AS real
      ORDER BY new.n",

@@ -103,7 +103,7 @@ mod tests {
 
     #[tokio::test]
     async fn deletes_only_keys_of_old_finished_changes() {
-        let directory = quorate_test_support::stored::data_directory();
+        let directory = quorate_test_base::stored::data_directory();
         let database = Database::open(directory.path(), None).await.unwrap();
         let moment = 1_800_000_000_u64;
         for (key, seconds, ended) in [

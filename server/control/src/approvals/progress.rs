@@ -4,11 +4,11 @@ use quorate_audit_log::{Draft, MAX_PAGE_SIZE, reading};
 use quorate_domain::{approval, approval::Stage};
 use quorate_model::{
     Approval, Approvals, Permission,
-    audit::{Entry, Outcome},
+    audit::{AuditAction, Entry, Outcome},
 };
 use quorate_schedule::was_clock_wrong;
 
-use super::{ApprovalService, Pending, RequestEnd, Requester, Subject};
+use super::{ApprovalService, Pending, RecordedEnd, Requester, Subject};
 use crate::Result;
 
 impl ApprovalService {
@@ -94,7 +94,8 @@ impl ApprovalService {
         if self.is_restored(approvals).await? {
             return Ok(None);
         }
-        let (scope, mut given) = (self.monitor.scope(subject.cluster()), Vec::new());
+        let scope = self.monitor.scope(subject.cluster());
+        let mut given = Vec::new();
         for approval in &approvals.given {
             let person = self.access.person(&approval.by).await?;
             if self
@@ -116,7 +117,8 @@ impl ApprovalService {
     pub(super) async fn remove_lapsed(&self, pending: &mut dyn Pending) -> Result<()> {
         let subject = pending.subject();
         let approvals = approvals_of(subject)?.clone();
-        let (scope, mut given) = (self.monitor.scope(subject.cluster()), Vec::new());
+        let scope = self.monitor.scope(subject.cluster());
+        let mut given = Vec::new();
         for approval in &approvals.given {
             if self
                 .access
@@ -130,7 +132,7 @@ impl ApprovalService {
                 "the approval in entry {} no longer counts, because the approver has lost the permission.",
                 approval.seq
             );
-            let draft = subject.draft(None, "approval_lapsed", Outcome::Refused, &what);
+            let draft = subject.draft(None, AuditAction::ApprovalLapsed, Outcome::Refused, &what);
             self.core.log.append(draft).await?;
         }
         if given == approvals.given {
@@ -150,7 +152,7 @@ impl ApprovalService {
                 approvals.needed
             )
         };
-        self.end_by_quorate(pending, Stage::Expired, "approval_expired", &why)
+        self.end_by_quorate(pending, Stage::Expired, AuditAction::ApprovalExpired, &why)
             .await
     }
 
@@ -159,7 +161,7 @@ impl ApprovalService {
             "Void: the cluster or the rules have changed since the request. {}",
             reasons.join(" ")
         );
-        self.end_by_quorate(pending, Stage::Void, "approval_void", &why)
+        self.end_by_quorate(pending, Stage::Void, AuditAction::ApprovalVoid, &why)
             .await
     }
 
@@ -167,7 +169,7 @@ impl ApprovalService {
         &self,
         pending: &mut dyn Pending,
         stage: Stage,
-        action: &str,
+        action: AuditAction,
         why: &str,
     ) -> Result<()> {
         let subject = pending.subject();
@@ -195,7 +197,7 @@ impl ApprovalService {
             seq,
         });
         let ended = pending
-            .end(RequestEnd {
+            .end(RecordedEnd {
                 stage,
                 text,
                 seq,
@@ -211,11 +213,12 @@ impl ApprovalService {
     }
 
     /// The end that the audit log has of a request, if Quorate stopped before it could save that.
-    pub(crate) async fn recorded_end(&self, subject: Subject<'_>) -> Result<Option<RequestEnd>> {
+    pub(crate) async fn recorded_end(&self, subject: Subject<'_>) -> Result<Option<RecordedEnd>> {
         let Some(approvals) = subject.approvals().filter(|_| subject.is_pending()) else {
             return Ok(None);
         };
-        let (filter, mut after) = (subject.audit_filter(), approvals.seq.unwrap_or(0));
+        let filter = subject.audit_filter();
+        let mut after = approvals.seq.unwrap_or(0);
         let mut entries: Vec<Entry> = Vec::new();
         loop {
             let page = reading::entries(&self.core.log, &filter, after, MAX_PAGE_SIZE).await?;
@@ -232,8 +235,8 @@ impl ApprovalService {
         }
         let title = format!("{}: ", subject.title());
         Ok(entries.into_iter().find_map(|entry| {
-            let stage = approval::ended_by(&entry.action)?;
-            Some(RequestEnd {
+            let stage = approval::ended_by(entry.known_action()?)?;
+            Some(RecordedEnd {
                 stage,
                 text: entry.text.trim_start_matches(&title).to_owned(),
                 seq: entry.seq,

@@ -5,7 +5,7 @@ use quorate_audit_log::Draft;
 use quorate_domain::{approval::Stage, plan, text};
 use quorate_model::{
     Actor, Approval, Approvals, Change, ClusterName, Plan, Statement, Verb,
-    audit::{Entry, EntryKind, Filter, Outcome},
+    audit::{AuditAction, Entry, EntryKind, Filter, Outcome},
 };
 use serde_json::{Value, json};
 
@@ -36,11 +36,11 @@ pub(crate) trait Pending: Send + Sync {
     async fn start(&mut self) -> Result<Vec<String>>;
 
     /// The audit log has the end already.
-    async fn end(&mut self, end: RequestEnd) -> Result<()>;
+    async fn end(&mut self, end: RecordedEnd) -> Result<()>;
 }
 
 /// How a request has ended without starting.
-pub(crate) struct RequestEnd {
+pub(crate) struct RecordedEnd {
     pub(crate) stage: Stage,
     pub(crate) text: String,
     /// The number of its audit entry.
@@ -172,14 +172,14 @@ impl<'a> Subject<'a> {
     pub(crate) fn draft(
         self,
         operator: Option<&Operator>,
-        action: &str,
+        action: AuditAction,
         outcome: Outcome,
         what: &str,
     ) -> Draft {
         let action = match (self, action) {
-            (Self::Plan(_), "approved") => "plan_approved",
-            (Self::Plan(_), "denied") => "plan_denied",
-            (Self::Plan(_), "approve" | "deny") => "plan",
+            (Self::Plan(_), AuditAction::Approved) => AuditAction::PlanApproved,
+            (Self::Plan(_), AuditAction::Denied) => AuditAction::PlanDenied,
+            (Self::Plan(_), AuditAction::Approve | AuditAction::Deny) => AuditAction::Plan,
             _ => action,
         };
         let text = format!("{}: {what}", self.title());
@@ -196,7 +196,8 @@ impl<'a> Subject<'a> {
                 (&change.reason, &change.ticket)
             }
             Self::Plan(plan) => {
-                (draft.cluster, draft.group) = (Some(plan.cluster.clone()), plan.group.clone());
+                draft.cluster = Some(plan.cluster.clone());
+                draft.group = plan.group.clone();
                 (&plan.reason, &plan.ticket)
             }
         };

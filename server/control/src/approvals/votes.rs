@@ -2,7 +2,10 @@
 
 use quorate_audit_log::{Draft, escape};
 use quorate_domain::approval::{ApprovalContext, Objection, Stage};
-use quorate_model::{Approval, Permission, audit::Outcome};
+use quorate_model::{
+    Approval, Permission,
+    audit::{AuditAction, Outcome},
+};
 
 use super::{ApprovalService, Pending, Subject, progress::approvals_of};
 use crate::{
@@ -87,7 +90,7 @@ impl Decision {
         &self,
         subject: Subject<'_>,
         operator: &Operator,
-        action: &str,
+        action: AuditAction,
         error: &ControlError,
     ) -> Draft {
         let text = match error {
@@ -225,7 +228,8 @@ impl ApprovalService {
             self.void(pending, &moved).await?;
             return Err(ControlError::Moved { moved });
         }
-        let (subject, operator) = (pending.subject(), &vote.operator);
+        let subject = pending.subject();
+        let operator = &vote.operator;
         let reason = vote.decision.audited_reason();
         let protected_action = subject.protected_approval(reason.clone());
         let proved = self
@@ -240,7 +244,12 @@ impl ApprovalService {
             ),
             reason: reason.clone(),
             seen: pending.cluster_state(),
-            ..subject.draft(Some(operator), "approved", Outcome::Succeeded, "")
+            ..subject.draft(
+                Some(operator),
+                AuditAction::Approved,
+                Outcome::Succeeded,
+                "",
+            )
         };
         add_evidence(&mut draft, proved.as_ref());
         let mut approvals = approvals_of(subject)?.clone();
@@ -269,20 +278,28 @@ impl ApprovalService {
     }
 
     async fn deny(&self, pending: &mut dyn Pending, vote: &Vote) -> Result<()> {
-        let (name, reason) = (&vote.operator.actor.name, vote.decision.reason.trim());
+        let name = &vote.operator.actor.name;
+        let reason = vote.decision.reason.trim();
         let text = format!("Denied by {name}: {}.", wording::clause(reason));
         let draft = Draft {
             reason: vote.decision.audited_reason(),
-            ..pending
-                .subject()
-                .draft(Some(&vote.operator), "denied", Outcome::Refused, &text)
+            ..pending.subject().draft(
+                Some(&vote.operator),
+                AuditAction::Denied,
+                Outcome::Refused,
+                &text,
+            )
         };
         self.end(pending, Stage::Denied, text, draft).await
     }
 
     /// Records `error`, and returns it.
     async fn reject(&self, subject: Subject<'_>, vote: &Vote, error: ControlError) -> Result<()> {
-        let action = if vote.is_approval { "approve" } else { "deny" };
+        let action = if vote.is_approval {
+            AuditAction::Approve
+        } else {
+            AuditAction::Deny
+        };
         let draft = vote
             .decision
             .rejection(subject, &vote.operator, action, &error);

@@ -4,19 +4,19 @@
 use std::sync::Arc;
 
 use quorate_audit_log::{Draft, erasure, holds, signing_keys};
-use quorate_audit_verify::verify::ACKNOWLEDGED;
-use quorate_domain::text::CONFIRM_CLOCK;
-use quorate_model::{AuthMethod, Timestamp, audit::Entry};
+use quorate_domain::{text, text::CONFIRM_CLOCK};
+use quorate_model::{
+    AuthMethod, Timestamp,
+    audit::{AuditAction, Entry},
+};
 
 use crate::{
-    Access, ControlError, Core, Erasure, ErasurePreview, Hold, Operator, Result, StepUp,
+    Access, ControlError, Core, Erasure, ErasurePreview, Operator, Result, RetentionHold, StepUp,
     auth::step_up::{ProofId, ProtectedAction, add_evidence},
     base::database,
     secrets,
 };
 
-/// Name of the audit action of an erasure.
-const ERASED: &str = "audit_person_erased";
 const MIN_REASON_LENGTH: usize = 3;
 
 /// What an acknowledgement is for. One never implies the other.
@@ -42,10 +42,12 @@ impl AuditAdministration {
     /// # Errors
     /// `NotAllowed` without the administrator role.
     pub async fn suspicion(&self, operator: &Operator, doubt: Doubt) -> Result<Option<String>> {
-        self.access.require_admin(operator, ACKNOWLEDGED).await?;
+        self.access
+            .require_admin(operator, AuditAction::AuditAcknowledged)
+            .await?;
         Ok(match doubt {
             Doubt::Log => self.core.log.suspicion(),
-            Doubt::Clock => self.core.log.clock_suspicion(),
+            Doubt::Clock => self.clock_suspicion(),
         })
     }
 
@@ -118,7 +120,7 @@ impl AuditAdministration {
             .require(operator, protected_action, proof)
             .await?;
         let text = format!("Acknowledged a problem of the audit log: {suspicion}");
-        let mut draft = Draft::access(operator, ACKNOWLEDGED, text);
+        let mut draft = Draft::access(operator, AuditAction::AuditAcknowledged, text);
         draft.reason = Some(reason.clone());
         add_evidence(&mut draft, proved.as_ref());
         if self.core.log.has_unconfirmed_restore().await {
@@ -138,12 +140,18 @@ impl AuditAdministration {
         Ok(entry)
     }
 
+    /// Why the clock is implausible, as a sentence.
+    fn clock_suspicion(&self) -> Option<String> {
+        let doubt = self.core.log.clock_doubt()?;
+        Some(text::clock_differs(doubt.expected, doubt.now))
+    }
+
     fn nothing_to_acknowledge(&self, doubt: Doubt) -> ControlError {
-        let no_problem = "Quorate has found no problem of the audit log. It notices a restore only after it has started.";
-        let hint = match (doubt, self.core.log.clock_suspicion()) {
+        let nothing_found = "Quorate has found no problem of the audit log. It notices a restore only after it has started.";
+        let hint = match (doubt, self.clock_suspicion()) {
             (Doubt::Clock, _) => "Quorate does not doubt the clock.".to_owned(),
-            (Doubt::Log, None) => no_problem.to_owned(),
-            (Doubt::Log, Some(clock)) => format!("{no_problem} {clock} {CONFIRM_CLOCK}"),
+            (Doubt::Log, None) => nothing_found.to_owned(),
+            (Doubt::Log, Some(clock)) => format!("{nothing_found} {clock} {CONFIRM_CLOCK}"),
         };
         ControlError::invalid("there is nothing to acknowledge", hint)
     }
@@ -159,7 +167,8 @@ impl AuditAdministration {
     pub async fn erase(
         &self,
         operator: &Operator,
-        (subject, name): (Option<&str>, Option<&str>),
+        subject: Option<&str>,
+        name: Option<&str>,
         reason: &str,
     ) -> Result<Erasure> {
         let protected_action = ProtectedAction::Erase {
@@ -192,10 +201,13 @@ impl AuditAdministration {
     pub async fn preview_erasure(
         &self,
         operator: &Operator,
-        person: (Option<&str>, Option<&str>),
+        subject: Option<&str>,
+        name: Option<&str>,
     ) -> Result<ErasurePreview> {
-        self.access.require_admin(operator, ERASED).await?;
-        Ok(erasure::preview(&self.core.log, person).await?)
+        self.access
+            .require_admin(operator, AuditAction::AuditPersonErased)
+            .await?;
+        Ok(erasure::preview(&self.core.log, subject, name).await?)
     }
 
     async fn erase_with(
@@ -215,29 +227,35 @@ impl AuditAdministration {
                 doing: "erasing by what is no erasure",
             });
         };
-        self.access.require_admin(operator, ERASED).await?;
-        let (log, person) = (&self.core.log, (subject.as_deref(), name.as_deref()));
-        erasure::check(log, person, reason).await?;
+        self.access
+            .require_admin(operator, AuditAction::AuditPersonErased)
+            .await?;
+        let log = &self.core.log;
+        let subject = subject.as_deref();
+        let name = name.as_deref();
+        erasure::check(log, subject, name, reason).await?;
         let proved = self
             .step_up
             .require(operator, protected_action, proof)
             .await?;
         // Check again: the search reads the whole log.
-        self.access.require_admin(operator, ERASED).await?;
+        self.access
+            .require_admin(operator, AuditAction::AuditPersonErased)
+            .await?;
         let text = "Destroyed the encryption keys of a person. Entries that name this person are no longer readable.";
-        let mut draft = Draft::access(operator, ERASED, text);
+        let mut draft = Draft::access(operator, AuditAction::AuditPersonErased, text);
         draft.reason = Some(reason.clone());
         add_evidence(&mut draft, proved.as_ref());
-        Ok(erasure::erase(log, person, draft).await?)
+        Ok(erasure::erase(log, subject, name, draft).await?)
     }
 
     /// The current holds.
     ///
     /// # Errors
     /// `NotAllowed` without the administrator role, `Store`.
-    pub async fn holds(&self, operator: &Operator) -> Result<Vec<Hold>> {
+    pub async fn holds(&self, operator: &Operator) -> Result<Vec<RetentionHold>> {
         self.access
-            .require_admin(operator, "audit_hold_list")
+            .require_admin(operator, AuditAction::AuditHoldList)
             .await?;
         Ok(holds::list(&self.core.log).await?)
     }
@@ -250,13 +268,14 @@ impl AuditAdministration {
     pub async fn add_hold(
         &self,
         operator: &Operator,
-        period: (Option<Timestamp>, Option<Timestamp>),
+        from: Option<Timestamp>,
+        to: Option<Timestamp>,
         reason: &str,
-    ) -> Result<Hold> {
+    ) -> Result<RetentionHold> {
         self.access
-            .require_admin(operator, "audit_hold_added")
+            .require_admin(operator, AuditAction::AuditHoldAdded)
             .await?;
-        Ok(holds::add(&self.core.log, operator, period, reason).await?)
+        Ok(holds::add(&self.core.log, operator, from, to, reason).await?)
     }
 
     /// Releases a hold.
@@ -265,7 +284,7 @@ impl AuditAdministration {
     /// `NotFound`, `NotAllowed` without the administrator role, `AuditUnavailable`.
     pub async fn release_hold(&self, operator: &Operator, id: &str, reason: &str) -> Result<()> {
         self.access
-            .require_admin(operator, "audit_hold_released")
+            .require_admin(operator, AuditAction::AuditHoldReleased)
             .await?;
         Ok(holds::release(&self.core.log, operator, id, reason).await?)
     }
@@ -276,7 +295,7 @@ impl AuditAdministration {
     /// `NotAllowed` without the administrator role, `AuditUnavailable`.
     pub async fn signing_keys(&self, operator: &Operator) -> Result<Vec<String>> {
         self.access
-            .require_admin(operator, "audit_key_list")
+            .require_admin(operator, AuditAction::AuditKeyList)
             .await?;
         Ok(signing_keys::list(&self.core.log)?)
     }
@@ -287,7 +306,7 @@ impl AuditAdministration {
     /// `NotAllowed` without the administrator role, `AuditUnavailable`.
     pub async fn add_key(&self, operator: &Operator) -> Result<String> {
         self.access
-            .require_admin(operator, "audit_key_added")
+            .require_admin(operator, AuditAction::AuditKeyAdded)
             .await?;
         Ok(signing_keys::add(&self.core.log, operator).await?)
     }
@@ -298,7 +317,7 @@ impl AuditAdministration {
     /// `NotFound`, `Invalid` for the only key, `NotAllowed`, `AuditUnavailable`.
     pub async fn retire_key(&self, operator: &Operator, id: &str) -> Result<()> {
         self.access
-            .require_admin(operator, "audit_key_retired")
+            .require_admin(operator, AuditAction::AuditKeyRetired)
             .await?;
         Ok(signing_keys::retire(&self.core.log, operator, id).await?)
     }
@@ -310,7 +329,7 @@ impl AuditAdministration {
     /// `Invalid` while there is a key, `NotAllowed`, `AuditUnavailable`.
     pub async fn renew_key(&self, operator: &Operator) -> Result<String> {
         self.access
-            .require_admin(operator, "audit_key_renewed")
+            .require_admin(operator, AuditAction::AuditKeyRenewed)
             .await?;
         Ok(signing_keys::renew(&self.core.log, operator).await?)
     }

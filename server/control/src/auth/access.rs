@@ -10,14 +10,14 @@ use quorate_audit_log::{Draft, nobody};
 use quorate_domain::permission::allows;
 use quorate_model::{
     AccessRole, Actor, AuthMethod, Change, ClusterName, Grant, Permission, Source,
-    audit::{EntryKind, Outcome},
+    audit::{AuditAction, EntryKind, Outcome},
 };
 
 use super::{
     Scope,
     store::{AccountTable, ExternalUserTable, TokenTable},
 };
-use crate::{ControlError, Core, Operator, Result, RoleMapping, Sessions, wording};
+use crate::{ControlError, Core, Operator, Result, RoleMapping, Session, Sessions, wording};
 
 /// Creator of tokens that were made on Quorate's own machine. Their owners are unknown, so each
 /// counts as a separate person.
@@ -139,8 +139,9 @@ impl Access {
     pub(crate) async fn require_permission(
         &self,
         operator: &Operator,
-        (permission, scope): (Permission, Option<Scope<'_>>),
-        action: &str,
+        permission: Permission,
+        scope: Option<Scope<'_>>,
+        action: AuditAction,
     ) -> Result<()> {
         let cluster = scope.map(|(name, _)| name);
         if self.has_permission(operator, permission, scope).await? {
@@ -156,7 +157,7 @@ impl Access {
         &self,
         operator: &Operator,
         permission: Permission,
-        action: &str,
+        action: AuditAction,
         cluster: Option<&ClusterName>,
     ) -> ControlError {
         let needs = wording::roles(permission);
@@ -213,7 +214,12 @@ impl Access {
     ///
     /// # Errors
     /// `AuditUnavailable`.
-    pub async fn record_refusal(&self, action: &str, text: &str, source: &Source) -> Result<()> {
+    pub async fn record_refusal(
+        &self,
+        action: AuditAction,
+        text: &str,
+        source: &Source,
+    ) -> Result<()> {
         let by = nobody("not signed in");
         let mut draft = Draft::new(EntryKind::Refusal, action, by, source.clone(), text);
         draft.outcome = Some(Outcome::Refused);
@@ -249,4 +255,97 @@ impl Access {
 /// The person behind a local account.
 pub(crate) fn local_person(account: &str) -> String {
     format!("local\n{account}")
+}
+
+impl Access {
+    /// Records that the session of `operator` got a new id to replace `before`.
+    ///
+    /// # Errors
+    /// `AuditUnavailable`.
+    pub async fn session_renewed(&self, operator: &Operator, before: &str) -> Result<()> {
+        let short = |hash: &str| hash.chars().take(16).collect::<String>();
+        let name = &operator.actor.name;
+        let now = operator.session.as_deref().unwrap_or_default();
+        let before = short(before);
+        let now = short(now);
+        let text =
+            format!("The roles of {name} have changed. Their session {before} continues as {now}.");
+        let draft = Draft::access(operator, AuditAction::SessionRenewed, text);
+        self.core.log.append(draft).await?;
+        Ok(())
+    }
+
+    /// The user's own sessions; all sessions for administrators.
+    ///
+    /// # Errors
+    /// `Store`.
+    pub async fn sessions(&self, operator: &Operator) -> Result<Vec<Session>> {
+        let now = self.core.now();
+        let all = allows(&operator.grants, Permission::Administer, None);
+        let own = operator.key();
+        let account = if all { None } else { Some(own.as_str()) };
+        let names = self.display_names().await?;
+        let stored = self.sessions.table.list(account).await?;
+        Ok(stored
+            .into_iter()
+            .filter(|stored| self.sessions.is_open(stored, now))
+            .map(|stored| {
+                let account = stored.record.account.as_deref().unwrap_or_default();
+                Session {
+                    account: names.of(account),
+                    created_at: stored.created_at,
+                    last_seen: stored.last_seen,
+                    expires_at: self.sessions.ends_at(&stored),
+                    current: operator.session.as_deref() == Some(stored.hash.as_str()),
+                    hash: stored.hash,
+                    peer: stored.record.peer,
+                    user_agent: stored.record.user_agent,
+                }
+            })
+            .collect())
+    }
+
+    /// Ends one of the user's own sessions; administrators can end any.
+    ///
+    /// # Errors
+    /// `NotAllowed`, `NotFound`, `AuditUnavailable`.
+    pub async fn session_end(&self, operator: &Operator, hash: &str) -> Result<()> {
+        let found = self.sessions.table.by_hash(hash).await?;
+        let account = found
+            .as_ref()
+            .and_then(|stored| stored.record.account.clone());
+        if account.as_deref() != Some(operator.key().as_str()) {
+            self.require_admin(operator, AuditAction::SessionEnded)
+                .await?;
+        }
+        let short: String = hash.chars().take(16).collect();
+        let Some(account) = account else {
+            return Err(ControlError::not_found("session", &short));
+        };
+        let name = self.account_table.by_id(&account).await?;
+        let name = name.map_or_else(|| display_key(&account), |stored| stored.account.name);
+        let text = format!("Session {short} of {name} was ended.");
+        let service = self.clone();
+        let hash = hash.to_owned();
+        let draft = Draft::access(operator, AuditAction::SessionEnded, text).naming(&name);
+        self.core
+            .recorded(draft, async move {
+                let _settled = service.sessions.rotations.pause().await;
+                if service.sessions.table.delete(&hash).await? {
+                    Ok(())
+                } else {
+                    // It got a new id or ended in the meantime.
+                    Err(ControlError::not_found("session", &short))
+                }
+            })
+            .await
+    }
+}
+
+/// A key in readable form.
+pub(crate) fn display_key(key: &str) -> String {
+    match key.split_once('\n') {
+        Some((subject, issuer)) => format!("{subject} ({issuer})"),
+        None => key.to_owned(),
+    }
 }

@@ -1,21 +1,32 @@
 //! Local accounts: who may sign in, how, and with which grants.
+//!
+//! One-time sign-in links are for users who have no password yet or forgot it.
+//! A link must not be weaker than the credential it recovers. For an account with a password or a
+//! passkey, it has to be created by another administrator with a step-up proof, or on Quorate's own
+//! machine. For a while after the sign-in, the creator of the link may know the credentials that
+//! were set through it: during that time these credentials prove nothing, and the two users count
+//! as one person.
 
 use std::{collections::HashMap, sync::Arc};
 
 use quorate_audit_log::Draft;
 use quorate_domain::permission::allows;
 use quorate_model::{
-    AccessRole, Actor, AuthMethod, Grant, Permission, Secret, Source, is_control_or_bidi,
+    AccessRole, Actor, AuthMethod, Grant, Permission, Secret, Source, Timestamp,
+    audit::AuditAction, is_control_or_bidi,
 };
 use uuid::Uuid;
 
 use super::{
-    external_users::display_key,
-    store::{AccountTable, LinkTable, PasskeyTable, StoredAccount, TokenTable},
+    access::{display_key, local_person},
+    data::check_name,
+    step_up::{ProofId, ProtectedAction, add_evidence},
+    store::{AccountTable, LinkTable, PasskeyTable, StoredAccount, TokenTable, UsedLink},
 };
-use crate::{Access, Account, ControlError, Core, Operator, Result, StepUp, secrets, wording};
+use crate::{
+    Access, Account, ControlError, Core, Operator, Result, StepUp, milliseconds, secrets, wording,
+};
 
-pub(crate) const NAME_LONGEST: usize = 64;
 const MAX_GRANTS: usize = 100;
 
 /// Local accounts, their one-time links, and API tokens.
@@ -34,7 +45,9 @@ impl Accounts {
     /// # Errors
     /// `NotAllowed` for all but administrators.
     pub async fn list(&self, operator: &Operator) -> Result<Vec<Account>> {
-        self.access.require_admin(operator, "list_accounts").await?;
+        self.access
+            .require_admin(operator, AuditAction::ListAccounts)
+            .await?;
         let accounts = self.account_table.list().await?;
         Ok(accounts.into_iter().map(|stored| stored.account).collect())
     }
@@ -50,7 +63,7 @@ impl Accounts {
         grants: Vec<Grant>,
     ) -> Result<(Account, Secret)> {
         self.access
-            .require_admin(operator, "account_created")
+            .require_admin(operator, AuditAction::AccountCreated)
             .await?;
         check_name(name)?;
         check_grants(&grants)?;
@@ -72,10 +85,12 @@ impl Accounts {
             "Account {name} was created: {}.",
             wording::grants(&account.grants)
         );
-        let (service, added, name) = (self.clone(), account.clone(), name.to_owned());
+        let service = self.clone();
+        let added = account.clone();
+        let name = name.to_owned();
         let hash = secrets::digest(secret.reveal());
         let made_by = self.link_maker(operator).await?;
-        let draft = Draft::access(operator, "account_created", text).of_account(&name);
+        let draft = Draft::access(operator, AuditAction::AccountCreated, text).of_account(&name);
         self.core
             .recorded(draft, async move {
                 let table = &service.account_table;
@@ -95,33 +110,43 @@ impl Accounts {
     ///
     /// # Errors
     /// `NotAllowed`, `NotFound`, `Invalid` (the last administrator), `AuditUnavailable`.
-    pub async fn disable(&self, operator: &Operator, name: &str, disable: bool) -> Result<()> {
-        let action = if disable {
-            "account_disabled"
-        } else {
-            "account_enabled"
-        };
+    pub async fn disable(&self, operator: &Operator, name: &str) -> Result<()> {
+        let action = AuditAction::AccountDisabled;
         self.access.require_admin(operator, action).await?;
-        let stored = self.access.account_named(name).await?;
-        if stored.account.disabled == disable {
+        let mut account = self.access.account_named(name).await?.account;
+        if account.disabled {
             return Ok(());
         }
-        if disable {
-            self.check_administrator_left(&stored.account).await?;
-        }
-        let state = if disable {
-            "disabled and its sessions were ended"
-        } else {
-            "enabled"
-        };
-        let text = format!("Account {name} was {state}.");
-        let service = self.clone();
+        self.check_administrator_left(&account).await?;
+        account.disabled = true;
+        let text = format!("Account {name} was disabled and its sessions were ended.");
         let draft = Draft::access(operator, action, text).of_account(name);
+        self.save_disabled(account, draft).await
+    }
+
+    /// # Errors
+    /// `NotAllowed`, `NotFound`, `AuditUnavailable`.
+    pub async fn enable(&self, operator: &Operator, name: &str) -> Result<()> {
+        let action = AuditAction::AccountEnabled;
+        self.access.require_admin(operator, action).await?;
+        let mut account = self.access.account_named(name).await?.account;
+        if !account.disabled {
+            return Ok(());
+        }
+        account.disabled = false;
+        let text = format!("Account {name} was enabled.");
+        let draft = Draft::access(operator, action, text).of_account(name);
+        self.save_disabled(account, draft).await
+    }
+
+    /// Records `draft`, and then saves whether `account` is disabled.
+    async fn save_disabled(&self, account: Account, draft: Draft) -> Result<()> {
+        let service = self.clone();
         self.core
             .recorded(draft, async move {
                 let _settled = service.access.sessions.rotations.pause().await;
-                let (table, id) = (&service.account_table, stored.account.id);
-                if table.set_disabled(&id, disable).await? {
+                let table = &service.account_table;
+                if table.set_disabled(&account.id, account.disabled).await? {
                     Ok(())
                 } else {
                     Err(last_administrator())
@@ -141,7 +166,7 @@ impl Accounts {
         grants: Vec<Grant>,
     ) -> Result<()> {
         self.access
-            .require_admin(operator, "account_grants")
+            .require_admin(operator, AuditAction::AccountGrants)
             .await?;
         check_grants(&grants)?;
         let stored = self.access.account_named(name).await?;
@@ -154,11 +179,12 @@ impl Accounts {
             wording::grants(&stored.account.grants)
         );
         let service = self.clone();
-        let mut draft = Draft::access(operator, "account_grants", text).of_account(name);
+        let mut draft = Draft::access(operator, AuditAction::AccountGrants, text).of_account(name);
         draft.sent = serde_json::json!({ "account": name, "grants": grants });
         self.core
             .recorded(draft, async move {
-                let (table, id) = (&service.account_table, stored.account.id);
+                let table = &service.account_table;
+                let id = stored.account.id;
                 if table.set_grants(&id, &grants).await? {
                     Ok(())
                 } else {
@@ -200,9 +226,13 @@ impl Access {
         }
     }
 
-    pub(crate) async fn require_admin(&self, operator: &Operator, action: &str) -> Result<()> {
-        let needed = (Permission::Administer, None);
-        self.require_permission(operator, needed, action).await
+    pub(crate) async fn require_admin(
+        &self,
+        operator: &Operator,
+        action: AuditAction,
+    ) -> Result<()> {
+        self.require_permission(operator, Permission::Administer, None, action)
+            .await
     }
 
     pub(crate) async fn account_named(&self, name: &str) -> Result<StoredAccount> {
@@ -211,8 +241,12 @@ impl Access {
     }
 
     pub(crate) async fn display_names(&self) -> Result<DisplayNames> {
-        let accounts = self.account_table.list().await?.into_iter();
-        let names = accounts.map(|stored| (stored.account.id, stored.account.name));
+        let names = self
+            .account_table
+            .list()
+            .await?
+            .into_iter()
+            .map(|stored| (stored.account.id, stored.account.name));
         Ok(DisplayNames(names.collect()))
     }
 }
@@ -241,20 +275,6 @@ fn name_taken(name: &str) -> ControlError {
     )
 }
 
-/// Names of accounts and tokens: `a-z`, `0-9`, `.`, `_` and `-`, at most 64 of them.
-pub(crate) fn check_name(name: &str) -> Result<()> {
-    let plain = |byte: u8| {
-        byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'.' | b'_' | b'-')
-    };
-    if (1..=NAME_LONGEST).contains(&name.len()) && name.bytes().all(plain) {
-        return Ok(());
-    }
-    Err(ControlError::invalid(
-        "names may contain only a to z, 0 to 9, dot, underscore and hyphen, at most 64 characters",
-        "Choose another name.",
-    ))
-}
-
 /// Each grant names at least one cluster; lists stay small.
 pub(crate) fn check_grants(grants: &[Grant]) -> Result<()> {
     let good = |text: &String| {
@@ -278,4 +298,124 @@ pub(crate) fn check_grants(grants: &[Grant]) -> Result<()> {
         "a role must apply to at least one cluster, and lists have at most 100 items",
         "List the clusters, or use `*` for all.",
     ))
+}
+
+impl Accounts {
+    /// Creates a one-time link secret for an account; earlier links stop working. `proof` is needed
+    /// if the account has a password or a passkey.
+    ///
+    /// # Errors
+    /// `NotAllowed`, `NotFound`, `Invalid` (disabled), `AnotherPersonNeeded` (one's own account),
+    /// `StepUpNeeded`, `AuditUnavailable`.
+    pub async fn create_link(
+        &self,
+        operator: &Operator,
+        name: &str,
+        proof: Option<&ProofId>,
+    ) -> Result<Secret> {
+        self.access
+            .require_admin(operator, AuditAction::LinkCreated)
+            .await?;
+        let stored = self.access.account_named(name).await?;
+        if stored.account.disabled {
+            return Err(account_disabled(name));
+        }
+        let made_by = self.link_maker(operator).await?;
+        if made_by == Some(local_person(&stored.account.id)) {
+            let text =
+                format!("Refused: {name} tried to create a sign-in link for their own account.");
+            self.core
+                .refused(Draft::refusal(operator, AuditAction::LinkCreated, text))
+                .await;
+            return Err(ControlError::AnotherPersonNeeded {
+                what: "you cannot create a sign-in link for your own account".to_owned(),
+                hint: "Ask another administrator, or run `quorate user link` on Quorate's machine.",
+            });
+        }
+        let text = format!("Created a one-time sign-in link for {name}.");
+        let mut draft = Draft::access(operator, AuditAction::LinkCreated, text).of_account(name);
+        if self.has_credential(&stored).await? {
+            let protected_action = ProtectedAction::Link {
+                account: name.to_owned(),
+            };
+            let proved = self.step_up.require(operator, &protected_action, proof);
+            add_evidence(&mut draft, proved.await?.as_ref());
+        }
+        let secret = secrets::fresh("")?;
+        let hash = secrets::digest(secret.reveal());
+        let service = self.clone();
+        let now = self.core.now();
+        self.core
+            .recorded(draft, async move {
+                let table = &service.link_table;
+                let account = stored.account;
+                let made = table.replace(&account.id, &hash, made_by.as_deref(), now);
+                if made.await? {
+                    Ok(())
+                } else {
+                    Err(account_disabled(&account.name))
+                }
+            })
+            .await?;
+        Ok(secret)
+    }
+
+    /// The account that a valid link signs in to; does not use the link up.
+    ///
+    /// # Errors
+    /// `Store`.
+    pub async fn of_link(&self, secret: &Secret) -> Result<Option<Account>> {
+        let hash = secrets::digest(secret.reveal());
+        let found = self.link_table.account(&hash, self.core.now()).await?;
+        Ok(found.map(|stored| stored.account))
+    }
+
+    /// The person who creates a link; `None` on Quorate's own machine, which needs no second
+    /// person.
+    pub(crate) async fn link_maker(&self, operator: &Operator) -> Result<Option<String>> {
+        match operator.actor.means {
+            AuthMethod::CommandLine => Ok(None),
+            _ => self.access.person(&operator.actor).await.map(Some),
+        }
+    }
+
+    async fn has_credential(&self, stored: &StoredAccount) -> Result<bool> {
+        let passkeys = self.passkey_table.of_person(&stored.account.id).await?;
+        Ok(stored.password.is_some() || !passkeys.is_empty())
+    }
+}
+
+impl StepUp {
+    /// Recent sign-ins with links that other people created.
+    pub(crate) async fn recent_links(&self) -> Result<Vec<UsedLink>> {
+        let since = self.core.now().minus_ms(self.link_wait_ms());
+        self.link_table.used_since(since).await
+    }
+
+    /// When a password or passkey of `account` that was set at `set_at` starts to count as a proof;
+    /// `None` if it already does.
+    pub(crate) fn proves_from(
+        &self,
+        links: &[UsedLink],
+        account: &str,
+        set_at: Timestamp,
+    ) -> Option<Timestamp> {
+        let newest = links
+            .iter()
+            .filter(|link| link.account == account && link.used_at <= set_at)
+            .map(|link| link.used_at)
+            .max()?;
+        Some(newest.plus_ms(self.link_wait_ms())).filter(|from| *from > self.core.now())
+    }
+
+    fn link_wait_ms(&self) -> u64 {
+        milliseconds(self.rules().link_wait)
+    }
+}
+
+fn account_disabled(name: &str) -> ControlError {
+    ControlError::invalid(
+        format!("the account {name} is disabled"),
+        "Enable it first.",
+    )
 }

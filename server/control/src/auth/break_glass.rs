@@ -4,12 +4,11 @@
 
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
 use quorate_audit_log::{Draft, escape};
-use quorate_model::{AccessRole, Actor, AuthMethod, Secret, Source, Timestamp};
+use quorate_model::{AccessRole, Actor, AuthMethod, Secret, Source, audit::AuditAction};
 use serde::{Deserialize, Serialize};
 
-use super::sign_in::access_entry;
+use super::{data::BreakGlassSignIn, sign_in::access_entry};
 use crate::{ControlError, Operator, Result, SignIn, secrets};
 
 /// The account key of break-glass sessions, and the subject of their identity.
@@ -36,19 +35,6 @@ pub struct BreakGlassSession {
     pub until: u64,
 }
 
-/// The most recent break-glass sign-in.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BreakGlassSignIn {
-    pub by: String,
-    pub reason: String,
-    pub at: Timestamp,
-    /// Whether a break-glass session is still open.
-    pub open: bool,
-}
-
-/// The last result of [`SignIn::emergency`], and when it was read.
-pub(crate) type BreakGlassCache = Mutex<Option<(Instant, Option<BreakGlassSignIn>)>>;
-
 impl SignIn {
     /// Creates a one-time link secret, for an operator on Quorate's own machine.
     ///
@@ -73,7 +59,7 @@ impl SignIn {
         let expires_at = self.core.now().plus_ms(LINK_LIFE_MS);
         let by = operator.actor.name.clone();
         let text = format!("Emergency access: {by} created a one-time link for the local socket.");
-        let mut draft = Draft::access(operator, "break_glass_link", text);
+        let mut draft = Draft::access(operator, AuditAction::BreakGlassLink, text);
         draft.reason = Some(reason.clone());
         let service = self.clone();
         self.core
@@ -94,17 +80,18 @@ impl SignIn {
         secret: &Secret,
         source: &Source,
     ) -> Result<BreakGlassSession> {
-        let (hash, now) = (secrets::digest(secret.reveal()), self.core.now());
+        let hash = secrets::digest(secret.reveal());
+        let now = self.core.now();
         let Some((by, reason)) = self.break_glass_table.use_up(&hash, now).await? else {
             let text = "Emergency sign-in failed: the link is unknown, expired or already used.";
-            self.record_failure("break_glass_sign_in", "not signed in", text, source)
+            self.record_failure(AuditAction::BreakGlassSignIn, "not signed in", text, source)
                 .await;
             return Err(ControlError::SignInFailed);
         };
         let text = format!(
             "Emergency access: {by} signed in through the local socket as admin of all clusters."
         );
-        let mut draft = access_entry("break_glass_sign_in", actor(&by), source, text);
+        let mut draft = access_entry(AuditAction::BreakGlassSignIn, actor(&by), source, text);
         draft.reason = Some(reason);
         self.core.log.append(draft).await?;
         tracing::warn!(by, "break-glass sign-in through the local socket");
@@ -159,14 +146,14 @@ impl SignIn {
 
     async fn newest_emergency(&self) -> Result<Option<BreakGlassSignIn>> {
         let since = self.core.now().minus_ms(SHOWN_FOR_MS);
-        let Some((by, reason, at)) = self.break_glass_table.newest_sign_in(since).await? else {
+        let Some(link) = self.break_glass_table.newest_sign_in(since).await? else {
             return Ok(None);
         };
         let open = self.access.sessions.has_open(BREAK_GLASS).await?;
         Ok(Some(BreakGlassSignIn {
-            by,
-            reason,
-            at,
+            by: link.by,
+            reason: link.reason,
+            at: link.at,
             open,
         }))
     }

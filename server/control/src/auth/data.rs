@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use quorate_model::{Grant, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use crate::{ControlError, Result};
+
 /// A local account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Account {
@@ -55,4 +57,30 @@ pub struct SessionRecord {
     pub expires_at: Timestamp,
     pub peer: Option<String>,
     pub user_agent: Option<String>,
+}
+
+pub(crate) const NAME_LONGEST: usize = 64;
+
+/// Names of accounts and tokens: `a-z`, `0-9`, `.`, `_` and `-`, at most 64 of them.
+pub(crate) fn check_name(name: &str) -> Result<()> {
+    let plain = |byte: u8| {
+        byte.is_ascii_lowercase() || byte.is_ascii_digit() || matches!(byte, b'.' | b'_' | b'-')
+    };
+    if (1..=NAME_LONGEST).contains(&name.len()) && name.bytes().all(plain) {
+        return Ok(());
+    }
+    Err(ControlError::invalid(
+        "names may contain only a to z, 0 to 9, dot, underscore and hyphen, at most 64 characters",
+        "Choose another name.",
+    ))
+}
+
+/// The most recent break-glass sign-in.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BreakGlassSignIn {
+    pub by: String,
+    pub reason: String,
+    pub at: Timestamp,
+    /// Whether a break-glass session is still open.
+    pub open: bool,
 }

@@ -4,9 +4,9 @@
 use std::time::Instant;
 
 use quorate_audit_log::Draft;
-use quorate_model::{Actor, AuthMethod, Source};
+use quorate_model::{Actor, AuthMethod, Source, audit::AuditAction};
 
-use super::sign_in::access_entry;
+use super::{access::display_key, sign_in::access_entry};
 use crate::{Access, Operator, Result, SessionRecord, SignIn};
 
 /// Session key of the provider's claims at sign-in; `sid` is the id of the session at the provider.
@@ -63,14 +63,6 @@ impl ProviderSignOut {
     }
 }
 
-/// A key in readable form.
-pub(crate) fn display_key(key: &str) -> String {
-    match key.split_once('\n') {
-        Some((subject, issuer)) => format!("{subject} ({issuer})"),
-        None => key.to_owned(),
-    }
-}
-
 impl Access {
     /// The operator for a user whom the proxy identified in this request, or the provider at
     /// sign-in, with the grants that the configuration maps to these groups.
@@ -95,7 +87,8 @@ impl Access {
     /// Stores the groups of `operator`. They decide what this user's tokens, approvals and pending
     /// changes are allowed to do while the user is signed out.
     pub async fn save_groups(&self, operator: &Operator, groups: &[String]) {
-        let (person, now) = (operator.key(), self.core.now());
+        let person = operator.key();
+        let now = self.core.now();
         // Reading must work even if the store cannot be written.
         if let Err(error) = self
             .external_user_table
@@ -129,7 +122,7 @@ impl Access {
         let actor = sign_out.actor();
         let name = &actor.name;
         let text = format!("{name} signed out at the OpenID provider. Sessions ended: {ended}.");
-        let draft = access_entry("sign_out", actor.clone(), source, text);
+        let draft = access_entry(AuditAction::SignOut, actor.clone(), source, text);
         self.core.log.append(draft).await?;
         Ok(ended)
     }
@@ -149,13 +142,17 @@ impl SignIn {
             _ => "the proxy's signed assertion",
         };
         let draft = match before {
-            None => Draft::access(operator, "sign_in", format!("{name} signed in by {by}.")),
+            None => Draft::access(
+                operator,
+                AuditAction::SignIn,
+                format!("{name} signed in by {by}."),
+            ),
             Some(before) => {
                 let before = display_key(before);
                 let text = format!(
                     "The session of {before} ended, because {name} used it to sign in by {by}."
                 );
-                Draft::access(operator, "identity_changed", text).naming(&before)
+                Draft::access(operator, AuditAction::IdentityChanged, text).naming(&before)
             }
         };
         self.core.log.append(draft).await?;
@@ -164,8 +161,8 @@ impl SignIn {
 
     /// Records a failed sign-in (`sign_in`) or sign-out (`sign_out`) through a provider.
     /// Rate-limited.
-    pub async fn record_provider_failure(&self, action: &str, why: &str, source: &Source) {
-        let what = if action == "sign_in" {
+    pub async fn record_provider_failure(&self, action: AuditAction, why: &str, source: &Source) {
+        let what = if action == AuditAction::SignIn {
             "Sign-in by OpenID Connect"
         } else {
             "Sign-out by the OpenID provider"

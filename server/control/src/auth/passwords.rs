@@ -12,8 +12,8 @@ use crate::{ControlError, Result};
 
 mod queue;
 
-pub(crate) use queue::Caller;
 use queue::HashQueue;
+pub(crate) use queue::PasswordCaller;
 
 /// Memory in KiB, passes and lanes of argon2id: the minimum that OWASP recommends.
 const MEMORY_KIB: u32 = 19 * 1_024;
@@ -121,7 +121,11 @@ impl Passwords {
     ///
     /// # Errors
     /// `Throttled` if too many passwords are queued.
-    pub(crate) async fn hash(&self, password: Secret, caller: Caller<'_>) -> Result<String> {
+    pub(crate) async fn hash(
+        &self,
+        password: Secret,
+        caller: PasswordCaller<'_>,
+    ) -> Result<String> {
         self.off_thread(caller, move || hash(&password)).await
     }
 
@@ -134,7 +138,7 @@ impl Passwords {
         &self,
         password: Secret,
         stored: Option<String>,
-        caller: Caller<'_>,
+        caller: PasswordCaller<'_>,
     ) -> Result<PasswordCheck> {
         self.off_thread(caller, move || verify(&password, stored.as_deref()))
             .await
@@ -142,7 +146,7 @@ impl Passwords {
 
     async fn off_thread<T: Send + 'static>(
         &self,
-        caller: Caller<'_>,
+        caller: PasswordCaller<'_>,
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let permit = self.queue.take(caller).await?;

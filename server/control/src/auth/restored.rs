@@ -12,7 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_audit_log::Draft;
 use quorate_audit_verify::checkpoint::Signed;
-use quorate_model::{Grant, Timestamp, audit::Entry};
+use quorate_model::{
+    Grant, Timestamp,
+    audit::{AuditAction, Entry},
+};
 
 use crate::{Access, Accounts, ControlError, Result};
 
@@ -53,7 +56,9 @@ impl Accounts {
         let anchor = self.core.anchor.read().await?;
         let earlier = recorded.filter(|recorded| *recorded > anchor.generation);
         let known = anchor.checkpoint.as_deref().map(Signed::parse);
-        let known = known.and_then(Result::ok).map(|it| it.checkpoint.size);
+        let known = known
+            .and_then(Result::ok)
+            .map(|signed| signed.checkpoint.size);
         if known.is_none() && earlier.is_none() {
             // The store has not saved a checkpoint yet.
             return Ok(());
@@ -69,14 +74,17 @@ impl Accounts {
         let text = format!(
             "quorate.db is older than the audit log. All sessions and one-time links were ended. {applied} accounts, tokens and passkeys were updated from the log."
         );
-        audit.append(Draft::console("store_older", text)).await?;
+        audit
+            .append(Draft::console(AuditAction::StoreOlder, text))
+            .await?;
         Ok(())
     }
 
     /// Applies the removals again. Returns how many were needed, and whether a password was older
     /// than in the log: only an earlier store has such a password.
-    async fn repeat_removals(&self, since: &[Entry], earlier: bool) -> Result<(u64, bool)> {
-        let (mut applied, mut has_old_password) = (0, false);
+    async fn repeat_removals(&self, since: &[Entry], is_older_store: bool) -> Result<(u64, bool)> {
+        let mut applied = 0;
+        let mut has_old_password = false;
         for token in tokens(since) {
             let found = self.token_table.by_id_or_name(token).await?;
             if let Some(stored) = found.filter(|stored| !stored.token.revoked) {
@@ -89,7 +97,7 @@ impl Accounts {
         let removed: BTreeSet<&str> = credentials(since).collect();
         for passkey in self.passkey_table.list().await? {
             if removed.contains(passkey.credential.as_str()) {
-                self.passkey_table.delete(&passkey.id, false).await?;
+                self.passkey_table.delete(&passkey.id).await?;
                 applied += 1;
             }
         }
@@ -108,7 +116,9 @@ impl Accounts {
                     .await?;
             }
             let is_old = |at: Timestamp| at.since(stored.password_set_at) > SET_WITHIN_MS;
-            let password = since.password.is_some_and(|at| earlier || is_old(at));
+            let password = since
+                .password
+                .is_some_and(|at| is_older_store || is_old(at));
             if password {
                 has_old_password = true;
                 self.account_table.clear_password(&account.id).await?;
@@ -120,13 +130,17 @@ impl Accounts {
 }
 
 fn tokens(since: &[Entry]) -> impl Iterator<Item = &str> {
-    let revoked = since.iter().filter(|it| it.action == "token_revoked");
-    revoked.filter_map(|entry| entry.sent.get("token")?.as_str())
+    since
+        .iter()
+        .filter(|entry| entry.has_action(AuditAction::TokenRevoked))
+        .filter_map(|entry| entry.sent.get("token")?.as_str())
 }
 
 fn credentials(since: &[Entry]) -> impl Iterator<Item = &str> {
-    let removed = since.iter().filter(|it| it.action == "passkey_removed");
-    removed.filter_map(|entry| entry.sent.get("credential")?.as_str())
+    since
+        .iter()
+        .filter(|entry| entry.has_action(AuditAction::PasskeyRemoved))
+        .filter_map(|entry| entry.sent.get("credential")?.as_str())
 }
 
 fn accounts(since: &[Entry]) -> BTreeMap<String, AccountHistory> {
@@ -136,11 +150,11 @@ fn accounts(since: &[Entry]) -> BTreeMap<String, AccountHistory> {
             continue;
         };
         let account = accounts.entry(name.to_owned()).or_default();
-        match entry.action.as_str() {
-            "account_disabled" => account.disabled = Some(true),
-            "account_enabled" => account.disabled = Some(false),
-            "password_set" => account.password = Some(entry.time),
-            "account_grants" => {
+        match entry.known_action() {
+            Some(AuditAction::AccountDisabled) => account.disabled = Some(true),
+            Some(AuditAction::AccountEnabled) => account.disabled = Some(false),
+            Some(AuditAction::PasswordSet) => account.password = Some(entry.time),
+            Some(AuditAction::AccountGrants) => {
                 let grants = entry.sent.get("grants").cloned();
                 account.grants = grants.and_then(|grants| serde_json::from_value(grants).ok());
             }

@@ -2,7 +2,7 @@
 //! roles.
 
 use quorate_audit_log::Draft;
-use quorate_model::Grant;
+use quorate_model::{Grant, audit::AuditAction};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
@@ -97,7 +97,8 @@ impl RoleMapping {
     /// The audit entry about this mapping. It names no single users: configured names are not encrypted with
     /// a key that an erasure could destroy.
     pub(crate) fn draft(&self) -> Draft {
-        let (mut given, mut roles) = (Vec::new(), Vec::new());
+        let mut given = Vec::new();
+        let mut roles = Vec::new();
         for (rule, grant) in &self.given {
             if let GroupOrUser::Group(group) = rule {
                 let grants = wording::grants(std::slice::from_ref(grant));
@@ -124,7 +125,7 @@ impl RoleMapping {
             listed(roles.join("; ")),
             listed(denied.join(", "))
         );
-        let mut draft = Draft::console("role_mapping_changed", text);
+        let mut draft = Draft::console(AuditAction::RoleMappingChanged, text);
         draft.sent = json!({ "roles": given, "denied_groups": denied, "user_rules": users });
         draft
     }

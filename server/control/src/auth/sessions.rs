@@ -1,24 +1,19 @@
 //! Sessions: stored by the SHA-256 of their ids, with an idle and an absolute timeout. Can be
-//! listed, ended, and rotated to a new id.
+//! ended, and rotated to a new id.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use quorate_audit_log::{DeletionPermit, Draft};
-use quorate_domain::permission::allows;
-use quorate_model::{Permission, Timestamp};
+use parking_lot::Mutex;
+use quorate_audit_log::DeletionPermit;
+use quorate_model::Timestamp;
 use quorate_schedule::was_clock_wrong;
-use tokio::time::Instant;
-
-use super::{
-    external_users::display_key,
-    store::{SessionTable, StoredSession},
+use tokio::{
+    sync::{OwnedRwLockReadGuard, RwLock, RwLockWriteGuard},
+    time::Instant,
 };
-use crate::{Access, ControlError, Core, Operator, Result, Session, SessionRecord, milliseconds};
 
-mod rotation;
-
-pub(crate) use rotation::Rotations;
-pub use rotation::SessionRotation;
+use super::store::{SessionTable, StoredSession};
+use crate::{ControlError, Core, Result, SessionRecord, milliseconds};
 
 /// Precision of "last seen" in milliseconds: not every read may cause a write.
 const USE_NOTED_EVERY_MS: u64 = 30_000;
@@ -187,11 +182,11 @@ impl Sessions {
     }
 
     /// A session that began while the clock was ahead would outlast its lifetime.
-    fn is_open(&self, stored: &StoredSession, now: Timestamp) -> bool {
+    pub(super) fn is_open(&self, stored: &StoredSession, now: Timestamp) -> bool {
         self.ends_at(stored) > now && !was_clock_wrong(stored.created_at, now)
     }
 
-    fn ends_at(&self, stored: &StoredSession) -> Timestamp {
+    pub(super) fn ends_at(&self, stored: &StoredSession) -> Timestamp {
         let idle = stored.last_seen.plus_ms(milliseconds(self.idle));
         idle.min(self.absolute_end(stored.created_at))
             .min(stored.record.expires_at)
@@ -202,87 +197,122 @@ impl Sessions {
     }
 }
 
-impl Access {
-    /// Records that the session of `operator` got a new id to replace `before`.
-    ///
-    /// # Errors
-    /// `AuditUnavailable`.
-    pub async fn session_renewed(&self, operator: &Operator, before: &str) -> Result<()> {
-        let short = |hash: &str| hash.chars().take(16).collect::<String>();
-        let (name, now) = (
-            &operator.actor.name,
-            operator.session.as_deref().unwrap_or_default(),
-        );
-        let (before, now) = (short(before), short(now));
-        let text =
-            format!("The roles of {name} have changed. Their session {before} continues as {now}.");
-        let draft = Draft::access(operator, "session_renewed", text);
-        self.core.log.append(draft).await?;
-        Ok(())
-    }
+/// Maximum number of remembered rotations. Open pages check theirs within a second.
+const MAX_ROTATIONS: usize = 1_024;
+/// How long a response with the new id may be on its way to a browser that still sends the old one.
+const RECENT_ROTATION: Duration = Duration::from_secs(5);
 
-    /// The user's own sessions; all sessions for administrators.
-    ///
-    /// # Errors
-    /// `Store`.
-    pub async fn sessions(&self, operator: &Operator) -> Result<Vec<Session>> {
-        let now = self.core.now();
-        let all = allows(&operator.grants, Permission::Administer, None);
-        let own = operator.key();
-        let account = if all { None } else { Some(own.as_str()) };
-        let names = self.display_names().await?;
-        let stored = self.sessions.table.list(account).await?;
-        let live = stored
-            .into_iter()
-            .filter(|stored| self.sessions.is_open(stored, now));
-        Ok(live
-            .map(|stored| {
-                let account = stored.record.account.as_deref().unwrap_or_default();
-                Session {
-                    account: names.of(account),
-                    created_at: stored.created_at,
-                    last_seen: stored.last_seen,
-                    expires_at: self.sessions.ends_at(&stored),
-                    current: operator.session.as_deref() == Some(stored.hash.as_str()),
-                    hash: stored.hash,
-                    peer: stored.record.peer,
-                    user_agent: stored.record.user_agent,
-                }
-            })
-            .collect())
-    }
+/// Sessions that got a new id recently.
+///
+/// Session ids that were replaced by new ones. Code that ends sessions, and streams that a session
+/// opened earlier, find the session by its former id.
+#[derive(Default)]
+pub(crate) struct Rotations {
+    /// Former ids, oldest first.
+    former: Mutex<VecDeque<FormerId>>,
+    /// Read-locked by rotations in progress. Write-locked by code that ends sessions, which would
+    /// miss a session between two ids.
+    rotating: Arc<RwLock<()>>,
+}
 
-    /// Ends one of the user's own sessions; administrators can end any.
-    ///
-    /// # Errors
-    /// `NotAllowed`, `NotFound`, `AuditUnavailable`.
-    pub async fn session_end(&self, operator: &Operator, hash: &str) -> Result<()> {
-        let found = self.sessions.table.by_hash(hash).await?;
-        let account = found
-            .as_ref()
-            .and_then(|stored| stored.record.account.clone());
-        if account.as_deref() != Some(operator.key().as_str()) {
-            self.require_admin(operator, "session_ended").await?;
+/// An id that was replaced.
+struct FormerId {
+    hash: String,
+    at: Instant,
+    /// The next id, once the session is stored under it.
+    next: Option<String>,
+}
+
+impl Rotations {
+    fn add(&self, hash: &str, now: Instant) {
+        let mut former = self.former.lock();
+        if former.len() >= MAX_ROTATIONS {
+            former.pop_front();
         }
-        let short: String = hash.chars().take(16).collect();
-        let Some(account) = account else {
-            return Err(ControlError::not_found("session", &short));
-        };
-        let name = self.account_table.by_id(&account).await?;
-        let name = name.map_or_else(|| display_key(&account), |stored| stored.account.name);
-        let text = format!("Session {short} of {name} was ended.");
-        let (service, hash) = (self.clone(), hash.to_owned());
-        let draft = Draft::access(operator, "session_ended", text).naming(&name);
-        self.core
-            .recorded(draft, async move {
-                let _settled = service.sessions.rotations.pause().await;
-                if service.sessions.table.delete(&hash).await? {
-                    Ok(())
-                } else {
-                    // It got a new id or ended in the meantime.
-                    Err(ControlError::not_found("session", &short))
-                }
-            })
-            .await
+        former.push_back(FormerId {
+            hash: hash.to_owned(),
+            at: now,
+            next: None,
+        });
+    }
+
+    fn contains(&self, hash: &str) -> bool {
+        self.former.lock().iter().any(|id| id.hash == hash)
+    }
+
+    fn set_next(&self, hash: &str, next: &str) {
+        let mut former = self.former.lock();
+        if let Some(id) = former.iter_mut().find(|id| id.hash == hash) {
+            id.next = Some(next.to_owned());
+        }
+    }
+
+    /// The current id of this session, if it has changed since.
+    fn newest(&self, hash: &str) -> Option<String> {
+        let mut newest = None;
+        // Later rotations come after earlier ones.
+        for id in self.former.lock().iter() {
+            if id.hash == newest.as_deref().unwrap_or(hash) {
+                newest.clone_from(&id.next);
+            }
+        }
+        newest
+    }
+
+    fn is_recent(&self, hash: &str, now: Instant) -> bool {
+        let since = |at: Instant| now.saturating_duration_since(at);
+        let former = self.former.lock();
+        former
+            .iter()
+            .any(|id| id.hash == hash && since(id.at) < RECENT_ROTATION)
+    }
+
+    /// While the guard exists, every session is stored under exactly one id.
+    pub(crate) async fn pause(&self) -> RwLockWriteGuard<'_, ()> {
+        self.rotating.write().await
+    }
+}
+
+/// A session between two ids. Keep this value until the session is stored under the new id: code
+/// that ends sessions waits for that.
+#[must_use]
+pub struct SessionRotation {
+    pub record: SessionRecord,
+    former: String,
+    rotations: Arc<Rotations>,
+    _between: OwnedRwLockReadGuard<()>,
+}
+
+impl SessionRotation {
+    /// Call this when the session is stored under its new id, whose SHA-256 is `now`: operations
+    /// that started with the former id then continue.
+    pub fn complete(self, now: &str) {
+        self.rotations.set_next(&self.former, now);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rotation_is_recent_for_a_few_seconds() {
+        let moved = Rotations::default();
+        let began = Instant::now();
+        moved.add("former", began);
+        for (hash, after, is_recent) in [
+            ("former", Duration::ZERO, true),
+            ("former", RECENT_ROTATION / 2, true),
+            ("former", RECENT_ROTATION, false),
+            ("another", Duration::ZERO, false),
+        ] {
+            assert_eq!(
+                moved.is_recent(hash, began + after),
+                is_recent,
+                "{hash} {after:?}"
+            );
+        }
+        // A stream that checks later still finds the rotation.
+        assert!(moved.contains("former") && !moved.contains("another"));
     }
 }

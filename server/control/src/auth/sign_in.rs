@@ -1,21 +1,28 @@
 //! Signing in and out, setting one's own password, and the operator of a session.
+//!
+//! A browser is known if the owner of an account has signed in with it before. Its wrong passwords are
+//! counted separately, so that an attacker cannot lock the owner out, even from the same address.
+//!
+//! Such a browser has a cookie: an id, and an HMAC of it with the stored password hash as the key.
+//! So nothing else is stored, the cookie survives a restart, and it ends when the password changes.
 
 use std::{sync::Arc, time::Instant};
 
+use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use parking_lot::Mutex;
 use quorate_audit_log::{Draft, nobody};
 use quorate_model::{
     Actor, AuthMethod, Secret, Source, Timestamp,
-    audit::{EntryKind, Outcome},
+    audit::{AuditAction, EntryKind, Outcome},
 };
+use ring::hmac;
 
 use super::{
-    accounts::{NAME_LONGEST, check_name},
-    break_glass::BreakGlassCache,
-    browsers,
-    passwords::{self, Caller, PasswordCheck, Passwords},
-    sign_in_count::SignInCount,
+    data::{BreakGlassSignIn, NAME_LONGEST, check_name},
+    passwords,
+    passwords::{PasswordCaller, PasswordCheck, Passwords},
     store::{AccountTable, BreakGlassTable, LinkTable, PasskeyTable, StoredAccount},
-    throttle::SignInThrottle,
+    throttle::{SignInCount, SignInThrottle},
 };
 use crate::{
     Access, Account, ControlError, Core, Operator, Result, base::refusals::network, secrets,
@@ -24,6 +31,9 @@ use crate::{
 /// Prefixes of origins that attackers cannot forge: see [`SignIn::check_password`].
 const BROWSER: &str = "browser ";
 const SESSION: &str = "session of ";
+
+/// The last result of [`SignIn::emergency`], and when it was read.
+pub(crate) type BreakGlassCache = Mutex<Option<(Instant, Option<BreakGlassSignIn>)>>;
 
 /// Signing in and out: by password, one-time link, identity provider or break-glass link.
 #[derive(Clone)]
@@ -62,7 +72,7 @@ impl SignIn {
         }
         let account = stored.account;
         passwords::check_new_password(&new, &account.name)?;
-        let caller = Caller {
+        let caller = PasswordCaller {
             origin: &password_origin(operator),
             failures: 0,
         };
@@ -73,14 +83,18 @@ impl SignIn {
             "{} set a new password. Other sessions were ended.",
             account.name
         );
-        let (service, keep) = (self.clone(), operator.session.clone());
-        let draft = Draft::access(operator, "password_set", text).of_account(&account.name);
+        let service = self.clone();
+        let keep = operator.session.clone();
+        let draft =
+            Draft::access(operator, AuditAction::PasswordSet, text).of_account(&account.name);
         self.core
             .recorded(draft, async move {
                 let _settled = service.access.sessions.rotations.pause().await;
-                let (table, now) = (&service.account_table, service.core.now());
-                let passwords = (former.as_deref(), hash.as_str());
-                let set = table.set_password(&account.id, passwords, now, keep.as_deref());
+                let table = &service.account_table;
+                let now = service.core.now();
+
+                let set =
+                    table.set_password(&account.id, former.as_deref(), &hash, now, keep.as_deref());
                 if set.await? {
                     Ok(())
                 } else {
@@ -114,13 +128,18 @@ impl SignIn {
     ) -> Result<()> {
         let password = current.filter(|_| stored.password.is_some());
         let password = password.ok_or(ControlError::SignInFailed)?;
-        let (name, hash) = (&stored.account.name, stored.password.clone());
+        let name = &stored.account.name;
+        let hash = stored.password.clone();
         let origin = password_origin(operator);
         let checked = self.check_password(name, hash, password, &origin);
         if checked.await?.right {
             return Ok(());
         }
-        let mut draft = Draft::refusal(operator, "password_set", "The current password was wrong.");
+        let mut draft = Draft::refusal(
+            operator,
+            AuditAction::PasswordSet,
+            "The current password was wrong.",
+        );
         draft.kind = EntryKind::Access;
         draft.outcome = Some(Outcome::Failed);
         self.core.refused(draft).await;
@@ -152,13 +171,14 @@ impl SignIn {
         let found = self.account_table.by_name(&name).await?;
         let hash = found.as_ref().and_then(|stored| stored.password.clone());
         let known = browser.zip(hash.as_deref());
-        let known = known.and_then(|(cookie, hash)| browsers::id(cookie, hash));
+        let known = known.and_then(|(cookie, hash)| browser_id(cookie, hash));
         let origin = match known {
             Some(id) => format!("{BROWSER}{id}"),
             None => source.address().to_owned(),
         };
-        let checked = self.check_password(&name, hash.clone(), password, &origin);
-        let checked = checked.await;
+        let checked = self
+            .check_password(&name, hash.clone(), password, &origin)
+            .await;
         if let Err(ControlError::Throttled { .. }) = &checked {
             self.sign_in_failed(&name, "too many attempts", source)
                 .await;
@@ -167,8 +187,9 @@ impl SignIn {
         // Password checks have a queue: the password may have changed or the account may be
         // disabled in the meantime.
         let found = self.account_table.by_name(&name).await?;
-        let found = found.filter(|stored| verified.right && stored.password == hash);
-        let known = found.filter(|stored| !stored.account.disabled);
+        let known = found
+            .filter(|stored| verified.right && stored.password == hash)
+            .filter(|stored| !stored.account.disabled);
         let Some(stored) = known else {
             self.sign_in_failed(&name, "wrong name or password", source)
                 .await;
@@ -210,7 +231,7 @@ impl SignIn {
     /// `AuditUnavailable`; the session must be ended anyway.
     pub async fn signed_out(&self, operator: &Operator) -> Result<()> {
         let text = format!("{} signed out.", operator.actor.name);
-        let draft = Draft::access(operator, "sign_out", text);
+        let draft = Draft::access(operator, AuditAction::SignOut, text);
         self.core.log.append(draft).await?;
         Ok(())
     }
@@ -228,7 +249,7 @@ impl SignIn {
             "password"
         };
         let text = format!("{} signed in by {by}.", account.name);
-        let draft = access_entry("sign_in", actor(&account, means), source, text);
+        let draft = access_entry(AuditAction::SignIn, actor(&account, means), source, text);
         self.core.log.append(draft).await?;
         let now = self.core.now();
         self.account_table
@@ -246,13 +267,14 @@ impl SignIn {
             "(not a name)"
         };
         let text = format!("Sign-in as {shown} failed: {why}.");
-        self.record_failure("sign_in", shown, text, source).await;
+        self.record_failure(AuditAction::SignIn, shown, text, source)
+            .await;
     }
 
     /// Counts and records a failed sign-in or sign-out. Rate-limited.
     pub(crate) async fn record_failure(
         &self,
-        action: &str,
+        action: AuditAction,
         name: &str,
         text: impl Into<String>,
         source: &Source,
@@ -275,7 +297,8 @@ impl SignIn {
         password: Secret,
         origin: &str,
     ) -> Result<PasswordCheck> {
-        let (throttle, origin) = (&self.throttle, &network(origin));
+        let throttle = &self.throttle;
+        let origin = &network(origin);
         // A clock that is set must neither end a wait nor extend it.
         let running = Timestamp::default().plus_ms(self.core.clock.running_ms());
         let failures = throttle
@@ -283,7 +306,7 @@ impl SignIn {
             .map_err(|seconds| ControlError::Throttled { seconds })?;
         // Addresses are cheap, but a known browser or a session cannot be forged.
         let is_known = origin.starts_with(BROWSER) || origin.starts_with(SESSION);
-        let caller = Caller {
+        let caller = PasswordCaller {
             origin,
             failures: failures.saturating_add(u32::from(!is_known)),
         };
@@ -339,7 +362,7 @@ impl Access {
 
 /// The audit entry of a successful sign-in or sign-out.
 pub(crate) fn access_entry(
-    action: &str,
+    action: AuditAction,
     actor: Actor,
     source: &Source,
     text: impl Into<String>,
@@ -364,5 +387,64 @@ fn actor(account: &Account, means: AuthMethod) -> Actor {
         subject: account.id.clone(),
         name: account.name.clone(),
         means,
+    }
+}
+
+/// Prefix of the signed text.
+const COOKIE_LABEL: &str = "quorate known browser, version 1";
+const COOKIE_LONGEST: usize = 128;
+
+impl SignIn {
+    /// A cookie for the browser in which the owner of `account` has just entered the password;
+    /// `None` if there is no password.
+    ///
+    /// # Errors
+    /// `Store`.
+    pub async fn known_browser(&self, account: &str) -> Result<Option<String>> {
+        let stored = self.account_table.by_id(account).await?;
+        let password = stored.and_then(|stored| stored.password);
+        password
+            .map(|password| browser_cookie(&password))
+            .transpose()
+    }
+}
+
+fn browser_cookie(password: &str) -> Result<String> {
+    let id = secrets::fresh("")?;
+    let tag = hmac::sign(&cookie_key(password), &signed_text(id.reveal()));
+    Ok(format!("{}.{}", id.reveal(), URL_SAFE_NO_PAD.encode(tag)))
+}
+
+/// The browser's id, if its cookie was made for the account with this password hash.
+fn browser_id<'a>(cookie: &'a str, password: &str) -> Option<&'a str> {
+    let (id, tag) = cookie.split_once('.')?;
+    let tag = URL_SAFE_NO_PAD.decode(tag).ok()?;
+    let known = cookie.len() <= COOKIE_LONGEST
+        && hmac::verify(&cookie_key(password), &signed_text(id), &tag).is_ok();
+    known.then_some(id)
+}
+
+fn cookie_key(password: &str) -> hmac::Key {
+    hmac::Key::new(hmac::HMAC_SHA256, password.as_bytes())
+}
+
+fn signed_text(id: &str) -> Vec<u8> {
+    format!("{COOKIE_LABEL}\n{id}").into_bytes()
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn browser_cookie_is_valid_for_one_password_only() {
+        let cookie = browser_cookie("$argon2id$one").unwrap();
+        let (own, tag) = cookie.split_once('.').unwrap();
+        assert_eq!(browser_id(&cookie, "$argon2id$one"), Some(own));
+        assert_eq!(browser_id(&cookie, "$argon2id$another"), None);
+        for made_up in [format!("x.{tag}"), format!("{own}."), own.to_owned()] {
+            assert_eq!(browser_id(&made_up, "$argon2id$one"), None, "{made_up}");
+        }
     }
 }

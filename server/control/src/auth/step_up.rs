@@ -8,16 +8,20 @@
 use std::{sync::Arc, time::Instant};
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
+use evidence::check_sign_in;
 use parking_lot::RwLock;
 use quorate_audit_log::Draft;
-use quorate_audit_verify::verify::ACKNOWLEDGED;
-use quorate_model::{AuthMethod, Timestamp, audit::Outcome};
+use quorate_model::{
+    AuthMethod, Secret, Timestamp,
+    audit::{AuditAction, Outcome},
+};
 use serde_json::json;
 
 use super::store::{LinkTable, PasskeyTable, StoredAccount};
-use crate::{Access, ControlError, Core, Operator, Result, SignIn, secrets};
+use crate::{
+    Access, ControlError, Core, Operator, Result, SignIn, auth::sign_in::password_origin, secrets,
+};
 
-mod answers;
 mod challenge_store;
 mod evidence;
 pub mod fuzzing;
@@ -29,15 +33,12 @@ mod webauthn;
 pub(crate) use challenge_store::ChallengeStore;
 use challenge_store::{Holder, OpenChallenge, ProofError};
 pub use evidence::FreshSignIn;
-pub(crate) use evidence::{Evidence, add_evidence};
+pub(crate) use evidence::{StepUpEvidence, add_evidence};
 pub use passkeys::{Passkey, PasskeyChallenge, PasskeyCreationOptions};
 pub use protected_action::ProtectedAction;
 pub(crate) use protected_action::steps_of;
 pub use rules::{LINK_WAIT_LONGEST, Method, StepUpRules};
 pub use webauthn::{Assertion, Attestation, RelyingParty};
-
-/// Name of the audit action.
-const ACTION: &str = "step_up";
 
 /// ID of a proof. It is a secret of the session that received it, and useless in any other.
 #[derive(Clone, PartialEq, Eq, serde::Deserialize)]
@@ -76,7 +77,7 @@ pub struct PassedChallenge {
     protected_action: ProtectedAction,
     digest: [u8; 32],
     person: String,
-    evidence: Evidence,
+    evidence: StepUpEvidence,
 }
 
 /// Step-up authentication and passkeys.
@@ -118,7 +119,7 @@ impl StepUp {
         operator: &Operator,
         protected_action: &ProtectedAction,
         proof: Option<&ProofId>,
-    ) -> Result<Option<Evidence>> {
+    ) -> Result<Option<StepUpEvidence>> {
         let rules = self.rules();
         if !rules.guard(protected_action) {
             return Ok(None);
@@ -148,7 +149,8 @@ impl StepUp {
         let Some(proof) = proof else {
             return Err(self.ask(holder, protected_action)?);
         };
-        let (challenges, now) = (&self.challenges, Instant::now());
+        let challenges = &self.challenges;
+        let now = Instant::now();
         let error = match challenges.consume(&proof.0, &holder, &protected_action.digest(), now) {
             Ok(evidence) if self.is_credential_unchanged(operator, &evidence).await? => {
                 return Ok(Some(evidence));
@@ -169,7 +171,7 @@ impl StepUp {
     async fn is_credential_unchanged(
         &self,
         operator: &Operator,
-        evidence: &Evidence,
+        evidence: &StepUpEvidence,
     ) -> Result<bool> {
         let account = match operator.actor.means {
             AuthMethod::Password | AuthMethod::SignInLink => {
@@ -223,7 +225,7 @@ impl StepUp {
             "Refused to {}: this requires identity confirmation, and {why}.",
             protected_action.summary()
         );
-        let mut draft = Draft::refusal(operator, verb_of(protected_action), text);
+        let mut draft = Draft::refusal(operator, audit_action_of(protected_action), text);
         about(&mut draft, protected_action);
         self.core.refused(draft).await;
         ControlError::StepUpNeeded { ask: None }
@@ -242,7 +244,7 @@ impl StepUp {
             "{name} failed to confirm their identity ({why}) to {}.",
             protected_action.summary()
         );
-        let mut draft = Draft::access(operator, ACTION, text);
+        let mut draft = Draft::access(operator, AuditAction::StepUp, text);
         draft.outcome = Some(Outcome::Failed);
         about(&mut draft, protected_action);
         draft.sent = json!({ "digest": secrets::hex(&protected_action.digest()) });
@@ -264,18 +266,18 @@ fn holder(operator: &Operator) -> Option<Holder> {
     })
 }
 
-fn verb_of(protected_action: &ProtectedAction) -> &'static str {
+fn audit_action_of(protected_action: &ProtectedAction) -> AuditAction {
     match protected_action {
-        ProtectedAction::Change { action, .. } => action.verb().as_str(),
-        ProtectedAction::Approve { .. } => "approve",
+        ProtectedAction::Change { action, .. } => action.verb().into(),
+        ProtectedAction::Approve { .. } => AuditAction::Approve,
         ProtectedAction::Plan { .. }
         | ProtectedAction::ApprovePlan { .. }
-        | ProtectedAction::ResumePlan { .. } => "plan",
-        ProtectedAction::Passkey { .. } => "passkey_added",
-        ProtectedAction::Link { .. } => "link_created",
-        ProtectedAction::Erase { .. } => "audit_person_erased",
-        ProtectedAction::Acknowledge { .. } => ACKNOWLEDGED,
-        ProtectedAction::Download { .. } => "snapshot_downloaded",
+        | ProtectedAction::ResumePlan { .. } => AuditAction::Plan,
+        ProtectedAction::Passkey { .. } => AuditAction::PasskeyAdded,
+        ProtectedAction::Link { .. } => AuditAction::LinkCreated,
+        ProtectedAction::Erase { .. } => AuditAction::AuditPersonErased,
+        ProtectedAction::Acknowledge { .. } => AuditAction::AuditAcknowledged,
+        ProtectedAction::Download { .. } => AuditAction::SnapshotDownloaded,
     }
 }
 
@@ -303,4 +305,239 @@ fn about(draft: &mut Draft, protected_action: &ProtectedAction) {
 /// Bytes as text for pages and audit entries.
 fn encoded(bytes: &[u8]) -> String {
     URL_SAFE_NO_PAD.encode(bytes)
+}
+
+/// A method that a user can use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct AvailableMethod {
+    method: Method,
+    /// Not accepted before this time; `None`: accepted now.
+    from: Option<Timestamp>,
+}
+
+/// The methods that are accepted now.
+fn usable_now(available_methods: &[AvailableMethod]) -> Vec<Method> {
+    available_methods
+        .iter()
+        .filter(|available| available.from.is_none())
+        .map(|available| available.method)
+        .collect()
+}
+
+impl StepUp {
+    /// The challenge `ask`, for its page.
+    ///
+    /// # Errors
+    /// `NotFound` if it expired, was answered, or belongs to somebody else; `Store`.
+    pub async fn open(&self, operator: &Operator, ask: &str) -> Result<StepUpChallenge> {
+        let found = self.find_challenge(operator, ask)?;
+        let available_methods = self.available_methods(operator).await?;
+        Ok(StepUpChallenge {
+            protected_action: found.protected_action,
+            later: available_methods
+                .iter()
+                .filter_map(|available| available.from)
+                .min(),
+            methods: usable_now(&available_methods),
+        })
+    }
+
+    /// Answers a challenge with the account's password. Throttled like a sign-in.
+    ///
+    /// # Errors
+    /// `NotFound`, `Invalid` (method not available), `SignInFailed`, `Throttled`, `Store`.
+    pub async fn by_password(
+        &self,
+        operator: &Operator,
+        ask: &str,
+        password: Secret,
+    ) -> Result<PassedChallenge> {
+        let found = self.find_challenge(operator, ask)?;
+        self.require_method(operator, Method::Password).await?;
+        let stored = self.access.own_account(operator).await?;
+        let mut evidence = StepUpEvidence::of(Method::Password);
+        evidence.credential_version = credential_version(&stored);
+        let method = Some(Method::Password);
+        let name = stored.account.name;
+        let origin = password_origin(operator);
+        self.take_try(ask)?;
+        let checked = self
+            .sign_in
+            .check_password(&name, stored.password, password, &origin);
+        let why = match checked.await {
+            Ok(verified) if verified.right => None,
+            Ok(_) => Some(("wrong password", ControlError::SignInFailed)),
+            Err(error @ ControlError::Throttled { .. }) => Some(("too many attempts", error)),
+            Err(error) => return Err(error),
+        };
+        if let Some((why, error)) = why {
+            self.record_failed(operator, &found.protected_action, method, why)
+                .await;
+            return Err(error);
+        }
+        self.verified(operator, ask, found, evidence)
+    }
+
+    /// Answers a challenge with a fresh sign-in, of which the provider reported `sign_in`. The caller
+    /// must check that the same person signed in.
+    ///
+    /// # Errors
+    /// `NotFound`, `Invalid` (method not available), `SignInFailed` (not recent, or not strong
+    /// enough), `Store`.
+    pub async fn by_sign_in(
+        &self,
+        operator: &Operator,
+        ask: &str,
+        sign_in: FreshSignIn,
+    ) -> Result<PassedChallenge> {
+        let found = self.find_challenge(operator, ask)?;
+        self.require_method(operator, Method::SignIn).await?;
+        self.take_try(ask)?;
+        let now = u64::try_from(self.core.now().unix_ms() / 1_000).unwrap_or(0);
+        if let Err(why) = check_sign_in(&sign_in, &self.rules().acr_values, now) {
+            self.record_failed(operator, &found.protected_action, Some(Method::SignIn), why)
+                .await;
+            return Err(ControlError::SignInFailed);
+        }
+        let mut evidence = StepUpEvidence::of(Method::SignIn);
+        evidence.auth_time = sign_in.auth_time;
+        evidence.acr = sign_in.acr;
+        self.verified(operator, ask, found, evidence)
+    }
+
+    /// Records a failed answer to `ask` that was detected elsewhere.
+    pub async fn failed(&self, operator: &Operator, ask: &str, method: Method, why: &str) {
+        if let Ok(found) = self.find_challenge(operator, ask) {
+            self.record_failed(operator, &found.protected_action, Some(method), why)
+                .await;
+        }
+    }
+
+    /// Turns a successful answer into a proof for the current session of `operator`, after recording it.
+    ///
+    /// # Errors
+    /// `NotSignedIn` for another user or without a session, `AuditUnavailable`.
+    pub async fn prove(
+        &self,
+        operator: &Operator,
+        verified: PassedChallenge,
+    ) -> Result<(ProofId, ProtectedAction)> {
+        let holder = holder(operator).filter(|holder| holder.person == verified.person);
+        let holder = holder.ok_or(ControlError::NotSignedIn)?;
+        let id = secrets::fresh("")?.reveal().to_owned();
+        let mut evidence = verified.evidence;
+        evidence.proof = secrets::digest(&id).chars().take(16).collect();
+        let by = match (&evidence.key, evidence.method) {
+            (Some(key), _) => format!("the passkey {key}"),
+            (None, Method::SignIn) => "a new sign-in".to_owned(),
+            (None, method) => method.as_str().to_owned(),
+        };
+        let name = &operator.actor.name;
+        let text = format!(
+            "{name} confirmed their identity with {by} to {}.",
+            verified.protected_action.summary()
+        );
+        let mut draft = Draft::access(operator, AuditAction::StepUp, text);
+        about(&mut draft, &verified.protected_action);
+        draft.sent = json!({ "digest": secrets::hex(&verified.digest) });
+        draft.seen = evidence.audit_fields();
+        draft.received = std::mem::take(&mut evidence.signed);
+        self.core.log.append(draft).await?;
+        let challenges = &self.challenges;
+        challenges.add_proof(
+            id.clone(),
+            holder,
+            verified.digest,
+            evidence,
+            Instant::now(),
+        );
+        Ok((ProofId(id), verified.protected_action))
+    }
+
+    /// The methods of `operator`, strongest first.
+    async fn available_methods(&self, operator: &Operator) -> Result<Vec<AvailableMethod>> {
+        let rules = self.rules();
+        let key = operator.key();
+        let links = self.recent_links().await?;
+        let mut available_methods = Vec::new();
+        for method in Method::ALL {
+            if !rules.methods.contains(&method) {
+                continue;
+            }
+            // When each credential becomes valid; `None`: now.
+            let found: Vec<Option<Timestamp>> = match method {
+                Method::Passkey if rules.site.is_some() => self
+                    .passkey_table
+                    .of_person(&key)
+                    .await?
+                    .into_iter()
+                    .map(|passkey| self.proves_from(&links, &key, passkey.created_at))
+                    .collect(),
+                Method::Password
+                    if matches!(
+                        operator.actor.means,
+                        AuthMethod::Password | AuthMethod::SignInLink
+                    ) =>
+                {
+                    let stored = self.access.own_account(operator).await?;
+                    let from = self.proves_from(&links, &key, stored.password_set_at);
+                    stored.password.map(|_| from).into_iter().collect()
+                }
+                Method::SignIn if operator.actor.means == AuthMethod::Oidc => vec![None],
+                _ => Vec::new(),
+            };
+            // `None` sorts before any time.
+            if let Some(from) = found.into_iter().min() {
+                available_methods.push(AvailableMethod { method, from });
+            }
+        }
+        Ok(available_methods)
+    }
+
+    async fn require_method(&self, operator: &Operator, method: Method) -> Result<()> {
+        if usable_now(&self.available_methods(operator).await?).contains(&method) {
+            return Ok(());
+        }
+        Err(ControlError::invalid(
+            format!("you cannot confirm your identity with {}", method.as_str()),
+            "Choose one of the methods on the page.",
+        ))
+    }
+
+    fn find_challenge(&self, operator: &Operator, ask: &str) -> Result<OpenChallenge> {
+        let found =
+            holder(operator).and_then(|holder| self.challenges.find(ask, &holder, Instant::now()));
+        found.ok_or_else(challenge_gone)
+    }
+
+    fn take_try(&self, ask: &str) -> Result<()> {
+        if self.challenges.take_try(ask) {
+            return Ok(());
+        }
+        Err(challenge_gone())
+    }
+
+    /// Only the first correct answer counts.
+    fn verified(
+        &self,
+        operator: &Operator,
+        ask: &str,
+        found: OpenChallenge,
+        evidence: StepUpEvidence,
+    ) -> Result<PassedChallenge> {
+        if !self.challenges.close(ask) {
+            return Err(challenge_gone());
+        }
+        Ok(PassedChallenge {
+            protected_action: found.protected_action,
+            digest: found.digest,
+            person: operator.key(),
+            evidence,
+        })
+    }
+}
+
+/// The challenge has expired, was answered, or had too many wrong answers.
+fn challenge_gone() -> ControlError {
+    ControlError::not_found("open identity confirmation", "")
 }

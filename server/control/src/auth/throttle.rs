@@ -3,11 +3,18 @@
 //! Wrong passwords are counted by origin, never by account alone: otherwise an attacker with many
 //! addresses could lock the owner out. In memory only.
 
-use std::{borrow::Borrow, collections::HashMap, hash::Hash};
+use std::{
+    borrow::Borrow,
+    collections::HashMap,
+    hash::Hash,
+    time::{Duration, Instant},
+};
 
 use parking_lot::Mutex;
-use quorate_limits::{Limit, SIGN_IN_ADDRESSES, SIGN_IN_TRIES};
+use quorate_limits::{Limit, SIGN_IN_ADDRESSES, SIGN_IN_TRIES, SIGN_INS};
 use quorate_model::Timestamp;
+
+use crate::{ControlError, Result};
 
 /// Wrong passwords are forgotten after this time without another one, in milliseconds.
 const FORGET_AFTER_MS: u64 = 15 * 60_000;
@@ -117,7 +124,10 @@ fn count<K: Hash + Eq>(map: &mut HashMap<K, Failures>, key: K, now: Timestamp) -
 /// Attempts with ever new names and addresses evict each other, not an entry that is slowed for
 /// good reason.
 fn evict_fewest_failures<K: Hash + Eq>(map: &mut HashMap<K, Failures>) {
-    let mut all: Vec<(u32, Timestamp)> = map.values().map(|it| (it.count, it.last)).collect();
+    let mut all: Vec<(u32, Timestamp)> = map
+        .values()
+        .map(|counter| (counter.count, counter.last))
+        .collect();
     all.sort_unstable();
     let Some(&median) = all.get(all.len() / 2) else {
         return;
@@ -133,6 +143,46 @@ where
 {
     if let Some(failures) = map.get_mut(key) {
         failures.count = failures.count.saturating_sub(1);
+    }
+}
+
+/// The time to which [`SIGN_INS`] applies.
+const COUNT_WINDOW: Duration = Duration::from_secs(600);
+
+/// Limits how often one person can start a session. Each start is an audit entry that is written even
+/// when the disk is full, so a loop of successful sign-ins must not be able to fill the disk.
+#[derive(Default)]
+pub(crate) struct SignInCount(Mutex<Window>);
+
+#[derive(Default)]
+struct Window {
+    began: Option<Instant>,
+    by_person: HashMap<String, u64>,
+}
+
+impl SignInCount {
+    /// Counts a sign-in of `person`.
+    ///
+    /// # Errors
+    /// `Throttled`, with the seconds until the next one is possible.
+    pub(crate) fn admit(&self, person: &str, now: Instant) -> Result<()> {
+        let mut window = self.0.lock();
+        let began = *window.began.get_or_insert(now);
+        let age = now.saturating_duration_since(began);
+        if age >= COUNT_WINDOW {
+            *window = Window {
+                began: Some(now),
+                by_person: HashMap::new(),
+            };
+        }
+        let count = window.by_person.entry(person.to_owned()).or_default();
+        if *count >= SIGN_INS.most {
+            SIGN_INS.count_reached();
+            let seconds = COUNT_WINDOW.saturating_sub(age).as_secs().max(1);
+            return Err(ControlError::Throttled { seconds });
+        }
+        *count += 1;
+        Ok(())
     }
 }
 
@@ -213,5 +263,19 @@ mod tests {
         for kept in [counters.pairs.len(), counters.origins.len()] {
             assert!(kept <= most, "{kept}");
         }
+    }
+
+    #[test]
+    fn limits_sign_ins_per_person_and_window() {
+        let count = SignInCount::default();
+        let now = Instant::now();
+        let admitted = |person, now| count.admit(person, now).is_ok();
+        for _ in 0..SIGN_INS.most {
+            assert!(admitted("local\nada", now));
+        }
+        assert!(!admitted("local\nada", now));
+        assert!(admitted("local\nbob", now));
+        assert!(!admitted("local\nada", now + COUNT_WINDOW / 2));
+        assert!(admitted("local\nada", now + COUNT_WINDOW));
     }
 }

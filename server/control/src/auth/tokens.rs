@@ -6,14 +6,11 @@ use quorate_audit_log::Draft;
 use quorate_domain::permission::allows;
 use quorate_model::{
     AccessRole, Actor, AuthMethod, ClusterSelector, Grant, Permission, Secret, Source,
+    audit::AuditAction,
 };
 use uuid::Uuid;
 
-use super::{
-    access::KnownGrants,
-    accounts::{check_grants, check_name},
-    store::StoredToken,
-};
+use super::{access::KnownGrants, accounts::check_grants, data::check_name, store::StoredToken};
 use crate::{
     Access, Accounts, BREAK_GLASS, ControlError, GroupOrUser, Operator, Result, Token,
     milliseconds, secrets, wording,
@@ -37,7 +34,8 @@ impl Accounts {
     pub async fn tokens(&self, operator: &Operator) -> Result<Vec<Token>> {
         let all = allows(&operator.grants, Permission::Administer, None);
         let creator = (!all).then(|| operator.key());
-        let (table, creator) = (&self.token_table, creator.as_deref());
+        let table = &self.token_table;
+        let creator = creator.as_deref();
         let mut listed = table.active(creator).await?;
         listed.extend(table.revoked(creator, LISTED_REVOKED).await?);
         let mut shown = Vec::new();
@@ -87,7 +85,7 @@ impl Accounts {
             let permission = Permission::Administer;
             return Err(self
                 .access
-                .not_allowed(operator, permission, "token_created", None)
+                .not_allowed(operator, permission, AuditAction::TokenCreated, None)
                 .await);
         }
         check_name(name)?;
@@ -129,13 +127,16 @@ impl Accounts {
         };
         let service = self.clone();
         self.core
-            .recorded(Draft::access(operator, "token_created", text), async move {
-                if service.token_table.insert(&added, &hash).await? {
-                    Ok(())
-                } else {
-                    Err(name_taken(&added.token.name))
-                }
-            })
+            .recorded(
+                Draft::access(operator, AuditAction::TokenCreated, text),
+                async move {
+                    if service.token_table.insert(&added, &hash).await? {
+                        Ok(())
+                    } else {
+                        Err(name_taken(&added.token.name))
+                    }
+                },
+            )
             .await?;
         Ok((token, secret))
     }
@@ -148,14 +149,16 @@ impl Accounts {
             .as_ref()
             .is_some_and(|stored| stored.creator == operator.key());
         if !own {
-            self.access.require_admin(operator, "token_revoked").await?;
+            self.access
+                .require_admin(operator, AuditAction::TokenRevoked)
+                .await?;
         }
         let stored = found.ok_or_else(|| ControlError::not_found("token", id_or_name))?;
         if stored.token.revoked {
             return Ok(());
         }
         let text = format!("Token {} was revoked.", stored.token.name);
-        let mut draft = Draft::access(operator, "token_revoked", text);
+        let mut draft = Draft::access(operator, AuditAction::TokenRevoked, text);
         draft.sent = serde_json::json!({ "token": stored.token.id });
         let service = self.clone();
         self.core
@@ -218,7 +221,7 @@ impl Access {
 
     /// Whether the creator is an external user, whose groups can be denied.
     fn may_be_denied(&self, creator: &str) -> bool {
-        let denied = self.role_mapping.iter().flat_map(|it| &it.denied);
+        let denied = self.role_mapping.iter().flat_map(|mapping| &mapping.denied);
         let mut groups = denied.filter(|denied| matches!(denied, GroupOrUser::Group(_)));
         creator.contains('\n') && groups.next().is_some()
     }
@@ -276,7 +279,8 @@ fn may_assign(own: &[Grant], wanted: &Grant) -> bool {
 /// The part of these grants that `maker` may still assign, cluster by cluster.
 fn still_assignable(maker: &[Grant], mut grants: Vec<Grant>) -> Vec<Grant> {
     for grant in &mut grants {
-        let (role, tags) = (grant.role, grant.selector.tags.clone());
+        let role = grant.role;
+        let tags = grant.selector.tags.clone();
         grant.selector.clusters.retain(|cluster| {
             let there = Grant {
                 role,

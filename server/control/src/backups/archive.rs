@@ -11,7 +11,7 @@ use std::{
 
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use quorate_audit_log::{AUDIT_FILE, KEY_FILE, LATCH_FILE, STATE_FILES};
-use quorate_audit_verify::note::{Note, VerifierKey};
+use quorate_audit_verify::note::{SignedNote, VerifierKey};
 use quorate_model::Timestamp;
 use quorate_object_storage::Digest;
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ const FORMAT: &str = "1\n";
 const MAX_MANIFEST_BYTES: u64 = 64 * 1024;
 
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Manifest {
+pub(crate) struct BackupManifest {
     pub(crate) at: Timestamp,
     /// Of Quorate.
     pub(crate) version: String,
@@ -44,7 +44,7 @@ pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
     SMALL_FILES.into_iter().chain(DATABASES)
 }
 
-impl Manifest {
+impl BackupManifest {
     pub(super) fn of(folder: &Path, at: Timestamp) -> io::Result<Self> {
         let mut files = BTreeMap::new();
         for name in file_names().filter(|name| folder.join(name).exists()) {
@@ -60,7 +60,7 @@ impl Manifest {
 
     /// With `keys`, one of them must have signed it.
     fn open(note: &str, keys: &[VerifierKey]) -> Result<Self> {
-        let note = Note::parse(note).map_err(|_| damaged("its manifest is unreadable"))?;
+        let note = SignedNote::parse(note).map_err(|_| damaged("its manifest is unreadable"))?;
         if !keys.is_empty() && note.signers(keys).is_err() {
             return Err(ControlError::invalid(
                 "none of the given keys has signed the backup",
@@ -87,7 +87,7 @@ impl Manifest {
 /// Moves the files of `manifest` from `folder` into the new archive `target`. Returns its digest.
 pub(super) fn pack(
     folder: &Path,
-    manifest: &Manifest,
+    manifest: &BackupManifest,
     note: &str,
     target: &Path,
 ) -> io::Result<Digest> {
@@ -111,19 +111,21 @@ pub(super) fn pack(
 }
 
 /// Writes the files of an untrusted archive into `folder`. No path, mode or link of the archive is used.
-pub(crate) fn unpack(source: impl Read, folder: &Path, keys: &[VerifierKey]) -> Result<Manifest> {
+pub(crate) fn unpack(
+    source: impl Read,
+    folder: &Path,
+    keys: &[VerifierKey],
+) -> Result<BackupManifest> {
     // The error of a header quotes its bytes.
     let unreadable = |_: io::Error| damaged("it is truncated, damaged, or another kind of file");
     let mut archive = tar::Archive::new(GzDecoder::new(source));
     let mut members = archive.entries().map_err(unreadable)?.raw(true);
     let first = members.next().ok_or_else(|| damaged("it is empty"))?;
-    let (mut first, mut note) = (
-        first.map_err(unreadable)?.take(MAX_MANIFEST_BYTES),
-        String::new(),
-    );
+    let mut first = first.map_err(unreadable)?.take(MAX_MANIFEST_BYTES);
+    let mut note = String::new();
     first.read_to_string(&mut note).map_err(unreadable)?;
-    let manifest = Manifest::open(&note, keys)?;
-    let sizes = manifest.files.values().map(|it| it.bytes);
+    let manifest = BackupManifest::open(&note, keys)?;
+    let sizes = manifest.files.values().map(|digest| digest.bytes);
     require_room(folder, sizes.fold(0, u64::saturating_add))?;
     for (name, digest) in &manifest.files {
         let member = members.next().ok_or_else(|| damaged("a file is missing"))?;

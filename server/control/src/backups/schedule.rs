@@ -3,15 +3,16 @@
 use std::{collections::BTreeSet, error::Error, iter::successors, sync::Arc, time::Duration};
 
 use quorate_audit_log::{Draft, MAX_PAGE_SIZE, reading};
-use quorate_database::StateFiles;
+use quorate_database::{Document, StateFiles};
 use quorate_model::{
     Timestamp,
-    audit::{EntryKind, Filter},
+    audit::{AuditAction, EntryKind, Filter},
 };
 use quorate_object_storage::{BackupName, Recipients, StorageError, StorageSettings};
-use quorate_schedule::{Failure, Progress, Schedule};
+use quorate_schedule::{Schedule, ScheduleFailure, ScheduleProgress};
 
-use super::{BackupTarget, Backups, CREATED, SAVED, STARTED};
+use super::{BackupTarget, Backups, SAVED};
+use crate::Database;
 
 /// Not part of a backup: a restored installation begins with the next planned time.
 pub(crate) const PROGRESS_FILE: &str = "backup-schedule.json";
@@ -39,7 +40,11 @@ impl Backups {
     async fn follow_schedule(&self) {
         let files = StateFiles::new(&self.core.data_dir, None);
         let bytes = files.read(PROGRESS_FILE).await.ok().flatten();
-        let mut saved: Option<Progress> = bytes.and_then(|it| serde_json::from_slice(&it).ok());
+        let mut saved = bytes.and_then(|bytes| {
+            <ScheduleProgress as Document<Database>>::decode(bytes)
+                .inspect_err(|error| tracing::warn!(%error, "cannot read {PROGRESS_FILE}"))
+                .ok()
+        });
         let mut known = Arc::new(None);
         while self.core.wait_unless_stopping(CHECK_EVERY).await {
             let current = self.schedule.get();
@@ -50,7 +55,7 @@ impl Backups {
                 continue;
             };
             let now = self.core.now();
-            let mut progress = saved.clone().unwrap_or_else(|| Progress::new(now));
+            let mut progress = saved.clone().unwrap_or_else(|| ScheduleProgress::new(now));
             if is_reloaded {
                 progress.failed = None;
             }
@@ -58,12 +63,12 @@ impl Backups {
             if let Some(planned) = schedule.timing.due("backup", &progress, now)
                 && !self.core.log.has_unconfirmed_restore().await
             {
-                let attempts = progress.failed.take().map_or(0, |it| it.attempts);
+                let attempts = progress.failed.take().map_or(0, |failure| failure.attempts);
                 match self.run_once(schedule).await {
                     Ok(()) => progress.done_up_to = planned,
                     Err(error) => {
                         tracing::error!(%error, "cannot back up Quorate");
-                        progress.failed = Some(Failure {
+                        progress.failed = Some(ScheduleFailure {
                             at: self.core.now(),
                             attempts: attempts.saturating_add(1),
                             error,
@@ -71,10 +76,15 @@ impl Backups {
                     }
                 }
             }
-            let failure = progress.failed.as_ref().map(|it| it.error.clone());
+            let failure = progress
+                .failed
+                .as_ref()
+                .map(|failure| failure.error.clone());
             *self.monitor.backup_failure.lock() = failure;
             if saved.as_ref() != Some(&progress) {
-                let bytes = serde_json::to_vec(&progress).unwrap_or_default();
+                let bytes = Document::<Database>::encode(&progress)
+                    .unwrap_or_default()
+                    .into_bytes();
                 if let Err(error) = files.write(PROGRESS_FILE, bytes).await {
                     tracing::warn!(%error, "{PROGRESS_FILE} cannot be written");
                 }
@@ -85,7 +95,7 @@ impl Backups {
 
     async fn run_once(&self, schedule: &BackupSchedule) -> Result<(), String> {
         let target = BackupTarget::Storage(&schedule.storage);
-        let entry = Draft::console(STARTED, "");
+        let entry = Draft::console(AuditAction::BackupStarted, "");
         let creating = self.create_as(entry, target, schedule.recipients.as_ref());
         let created = tokio::time::timeout(TIMEOUT, creating).await;
         let created = created.map_err(|_| "the backup did not end within an hour".to_owned())?;
@@ -104,16 +114,19 @@ impl Backups {
             text: Some(SAVED.to_owned()),
             ..Filter::default()
         };
-        let (mut names, mut after) = (BTreeSet::new(), 0);
+        let mut names = BTreeSet::new();
+        let mut after = 0;
         loop {
             let page = reading::entries(&self.core.log, &filter, after, MAX_PAGE_SIZE).await?;
             let Some(last) = page.last() else {
                 return Ok(names);
             };
             after = last.seq;
-            let created = page.iter().filter(|it| it.action == CREATED);
+            let created = page
+                .iter()
+                .filter(|entry| entry.has_action(AuditAction::BackupCreated));
             names.extend(
-                created.filter_map(|it| Some(it.received.get("name")?.as_str()?.to_owned())),
+                created.filter_map(|entry| Some(entry.received.get("name")?.as_str()?.to_owned())),
             );
         }
     }
@@ -138,7 +151,7 @@ impl Backups {
             if let Err(error) = self
                 .core
                 .log
-                .append(Draft::console("backup_deleted", text))
+                .append(Draft::console(AuditAction::BackupDeleted, text))
                 .await
             {
                 tracing::error!(%error, "cannot record that a backup was deleted");
@@ -150,7 +163,7 @@ impl Backups {
 
 fn with_cause(error: &(dyn Error + 'static)) -> String {
     let causes = successors(Some(error), |&error| error.source()).take(2);
-    let causes: Vec<String> = causes.map(|it| it.to_string()).collect();
+    let causes: Vec<String> = causes.map(|cause| cause.to_string()).collect();
     causes.join(": ")
 }
 
@@ -162,7 +175,7 @@ fn expired(
     keep: usize,
     now: Timestamp,
 ) -> Vec<BackupName> {
-    all.retain(|it| it.installation == installation && it.at <= now);
+    all.retain(|backup| backup.installation == installation && backup.at <= now);
     all.truncate(all.len().saturating_sub(keep));
     all
 }

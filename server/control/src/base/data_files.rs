@@ -8,13 +8,12 @@ use std::{
     sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
 };
 
-use quorate_audit_log::LogIssue;
 use quorate_database::{Lease, LeaseState};
 use quorate_domain::text;
 use quorate_model::{IssueCode, Severity};
 
 use super::database::{Database, LOCK_FILE, STORE_FILE};
-use crate::{ControlError, Result};
+use crate::{ControlError, Result, base::issue::ConsoleIssue};
 
 /// Has the rows that were removed from the store because they were unreadable.
 pub(crate) const UNREADABLE_FILE: &str = "unreadable-rows.jsonl";
@@ -66,17 +65,18 @@ impl DataFiles {
         checked
     }
 
-    pub(crate) fn issues(&self) -> Vec<LogIssue> {
+    pub(crate) fn issues(&self) -> Vec<ConsoleIssue> {
         let mut issues = Vec::new();
         let mut add = |code, severity, text: String, why: &str| {
-            issues.push(LogIssue {
+            issues.push(ConsoleIssue {
                 code,
                 severity,
                 text,
                 why: why.to_owned(),
             });
         };
-        let (replaced, damaged) = (IssueCode::DataFileReplaced, IssueCode::DataDamaged);
+        let replaced = IssueCode::DataFileReplaced;
+        let damaged = IssueCode::DataDamaged;
         if self.store.as_ref().is_some_and(WatchedFile::is_replaced) {
             let text = text::data_file_replaced(STORE_FILE);
             add(replaced, Severity::Critical, text, text::DATABASE_FIX);
@@ -84,7 +84,11 @@ impl DataFiles {
             let text = text::DATABASE_DAMAGED.to_owned();
             add(damaged, Severity::Critical, text, text::DATABASE_FIX);
         }
-        if self.lock.as_ref().is_some_and(|(_, it)| it.is_replaced()) {
+        if self
+            .lock
+            .as_ref()
+            .is_some_and(|(_, file)| file.is_replaced())
+        {
             let text = text::data_file_replaced(LOCK_FILE);
             add(replaced, Severity::Critical, text, text::LOCK_FILE_FIX);
         }

@@ -11,13 +11,12 @@ use std::{
     sync::Arc,
 };
 
-pub(crate) use quorate_database::Json;
 use quorate_database::{
-    Connection, Lease, Pool, Postgres, Query, Reserve, Row, SharedDatabase, Transaction,
-    private_directory, private_file, query_scalar, sqlite,
+    Connection, Document, FromValue, Lease, Pool, Postgres, Query, Reserve, SharedDatabase, SqlRow,
+    ToValue, Transaction, Value, private_directory, private_file, query_scalar, sqlite,
 };
 use quorate_model::Timestamp;
-use serde::de::DeserializeOwned;
+use sqlx::error::BoxDynError;
 
 use super::schema::SCHEMA;
 use crate::{ControlError, Result};
@@ -176,7 +175,7 @@ impl Database {
         selection: Query<(Json<T>,)>,
     ) -> Result<Vec<T>>
     where
-        T: DeserializeOwned + Send,
+        T: Document<Self> + Send,
     {
         let rows = self.rows(doing, selection).await?;
         Ok(rows.into_iter().map(|(Json(document),)| document).collect())
@@ -277,28 +276,48 @@ pub fn is_running(directory: &Path) -> std::io::Result<bool> {
 }
 
 /// Reads a column with a time in milliseconds since 1970.
-pub(crate) fn time(row: &Row, column: &str) -> sqlx::Result<Timestamp> {
+pub(crate) fn time(row: &SqlRow, column: &str) -> sqlx::Result<Timestamp> {
     row.get(column).map(Timestamp::from_unix_ms)
 }
 
 /// Like [`time`], for a column that can be NULL.
-pub(crate) fn optional_time(row: &Row, column: &str) -> sqlx::Result<Option<Timestamp>> {
+pub(crate) fn optional_time(row: &SqlRow, column: &str) -> sqlx::Result<Option<Timestamp>> {
     let time: Option<i64> = row.get(column)?;
     Ok(time.map(Timestamp::from_unix_ms))
 }
 
+/// The value of a column with JSON. `documents.rs` lists the types that can be stored.
+pub(crate) struct Json<T>(pub(crate) T);
+
+impl<T: Document<Database>> ToValue for Json<&T> {
+    const NULL: Value = Value::Text(None);
+
+    fn to_value(&self) -> Result<Value, BoxDynError> {
+        Ok(Value::Text(Some(self.0.encode()?)))
+    }
+}
+
+impl<T: Document<Database>> FromValue for Json<T> {
+    fn from_value(value: &Value) -> Result<Self, BoxDynError> {
+        match value {
+            Value::Text(Some(text)) => Ok(Self(T::decode(text)?)),
+            _ => Err("expected a JSON text".into()),
+        }
+    }
+}
+
 /// Reads a column with JSON.
-pub(crate) fn json<T>(row: &Row, column: &str) -> sqlx::Result<T>
+pub(crate) fn json<T>(row: &SqlRow, column: &str) -> sqlx::Result<T>
 where
-    T: DeserializeOwned,
+    T: Document<Database>,
 {
     row.get(column).map(|Json(value)| value)
 }
 
 /// Like [`json`], for a column that can be NULL.
-pub(crate) fn optional_json<T>(row: &Row, column: &str) -> sqlx::Result<Option<T>>
+pub(crate) fn optional_json<T>(row: &SqlRow, column: &str) -> sqlx::Result<Option<T>>
 where
-    T: DeserializeOwned,
+    T: Document<Database>,
 {
     let value: Option<Json<T>> = row.get(column)?;
     Ok(value.map(|Json(value)| value))

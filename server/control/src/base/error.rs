@@ -102,13 +102,13 @@ impl ControlError {
                 problem.blocking = preview
                     .clusters
                     .iter()
-                    .filter(|it| !it.ready)
+                    .filter(|cluster| !cluster.ready)
                     .cloned()
                     .collect();
                 let refusals = problem
                     .blocking
                     .iter()
-                    .flat_map(|it| it.checks_of(Level::Refuse));
+                    .flat_map(|cluster| cluster.checks_of(Level::Refuse));
                 problem.checks = refusals.cloned().collect();
             }
             Self::StepUpNeeded { ask } => problem.step_up.clone_from(ask),
@@ -123,7 +123,7 @@ impl ControlError {
             Self::Refused { .. } => self.title(),
             Self::Blocked { .. } => {
                 let refusal = self.problem().checks.into_iter().next();
-                refusal.map_or_else(|| self.title(), |it| it.text)
+                refusal.map_or_else(|| self.title(), |check| check.text)
             }
             _ => format!("It was not started: {}.", self.title()),
         }
@@ -224,7 +224,7 @@ impl ControlError {
             Self::Blocked { preview } => (
                 422,
                 "maintenance-blocked",
-                if preview.clusters.iter().any(|it| it.is_final) { "Nothing was reserved, and waiting does not help." } else { "Nothing was reserved. Try again later, or wait for your turn with --wait." }
+                if preview.clusters.iter().any(|cluster| cluster.is_final) { "Nothing was reserved, and waiting does not help." } else { "Nothing was reserved. Try again later, or wait for your turn with --wait." }
                 .to_owned(),
             ),
             Self::WrongState { hint, .. } => (409, "wrong-state", (*hint).to_owned()),

@@ -4,11 +4,11 @@
 //! of rows. So a user who sees no cluster, or only a quiet one, costs no more than any other.
 
 use quorate_audit_log::MAX_PAGE_SIZE;
-use quorate_database::{FromRow, Row, query_as};
+use quorate_database::{FromRow, SqlRow, TextList, query_as};
 use quorate_model::ClusterName;
 use sqlx::AssertSqlSafe;
 
-use crate::{ControlError, Database, Json, Page, Result};
+use crate::{ControlError, Database, Page, Result};
 
 #[cfg(test)]
 mod tests;
@@ -54,8 +54,8 @@ impl List {
     {
         let limit = limit.clamp(1, MAX_PAGE_SIZE);
         let read = async {
-            let rows = query_as::<Row>(AssertSqlSafe(self.page_sql()))
-                .bind(Json(clusters))
+            let rows = query_as::<SqlRow>(AssertSqlSafe(self.page_sql()))
+                .bind(TextList(clusters))
                 .bind(after.unwrap_or(START))
                 .bind(limit + 1)
                 .fetch_all(&database.read)
@@ -85,7 +85,9 @@ impl List {
 
     /// On this index, SQLite leaves each cluster at the first row that is too old for the page.
     fn page_sql(&self) -> String {
-        let (table, columns, condition) = (self.table, self.columns, self.condition);
+        let table = self.table;
+        let columns = self.columns;
+        let condition = self.condition;
         format!(
             "SELECT {columns}, id FROM {table} WHERE id IN (
                  SELECT id FROM {table} INDEXED BY {table}_by_cluster

@@ -12,7 +12,7 @@ use quorate_audit_log::{Draft, nobody};
 use quorate_limits::REFUSALS;
 use quorate_model::{
     AuthMethod, Source,
-    audit::{EntryKind, Outcome},
+    audit::{AuditAction, EntryKind, Outcome},
 };
 use serde_json::json;
 
@@ -20,8 +20,6 @@ use crate::{Core, Result};
 
 const MINUTE: Duration = Duration::from_secs(60);
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// The action of a summary.
-const SUMMARY: &str = "refusals_summarized";
 
 /// The refusals of the current minute.
 #[derive(Default)]
@@ -34,10 +32,10 @@ struct Minute {
     bytes_by_holder: HashMap<String, u64>,
     /// Refusals without an entry of their own: one summary per user, and one for all anonymous
     /// callers.
-    summaries: BTreeMap<String, Summary>,
+    summaries: BTreeMap<String, RefusalSummary>,
 }
 
-struct Summary {
+struct RefusalSummary {
     draft: Draft,
     actions: BTreeMap<String, u64>,
 }
@@ -64,29 +62,42 @@ impl Refusals {
         REFUSALS.count_reached();
         // Anonymous callers can use any number of addresses.
         let holder = if is_anonymous { String::new() } else { holder };
-        let summary = minute.summaries.entry(holder).or_insert_with(|| Summary {
-            draft: summary_draft(draft, is_anonymous),
-            actions: BTreeMap::new(),
-        });
-        *summary.actions.entry(draft.action.clone()).or_default() += 1;
+        let summary = minute
+            .summaries
+            .entry(holder)
+            .or_insert_with(|| RefusalSummary {
+                draft: summary_draft(draft, is_anonymous),
+                actions: BTreeMap::new(),
+            });
+        *summary
+            .actions
+            .entry(draft.action.as_str().to_owned())
+            .or_default() += 1;
         false
     }
 
-    /// The summaries of the last minute once it has ended, or of the current one if `all`.
-    fn summaries(&self, now: Instant, all: bool) -> Vec<Draft> {
-        let mut minute = self.0.lock();
-        let over = minute
-            .began
-            .is_some_and(|began| now.saturating_duration_since(began) >= MINUTE);
-        if !over && !all {
-            return Vec::new();
+    /// The summaries of the last minute, once it has ended.
+    fn due_summaries(&self, now: Instant) -> Vec<Draft> {
+        let began = self.0.lock().began;
+        if began.is_some_and(|began| now.saturating_duration_since(began) >= MINUTE) {
+            self.end_minute()
+        } else {
+            Vec::new()
         }
-        let ended = std::mem::take(&mut *minute);
-        ended.summaries.into_values().map(Summary::entry).collect()
+    }
+
+    /// Ends the current minute, and returns its summaries.
+    fn end_minute(&self) -> Vec<Draft> {
+        let ended = std::mem::take(&mut *self.0.lock());
+        ended
+            .summaries
+            .into_values()
+            .map(RefusalSummary::entry)
+            .collect()
     }
 }
 
-impl Summary {
+impl RefusalSummary {
     fn entry(self) -> Draft {
         let count: u64 = self.actions.values().sum();
         let actions: Vec<String> = self
@@ -110,7 +121,13 @@ fn summary_draft(first: &Draft, is_anonymous: bool) -> Draft {
     } else {
         (first.actor.clone(), first.source.clone())
     };
-    let mut draft = Draft::new(EntryKind::Refusal, SUMMARY, actor, source, "");
+    let mut draft = Draft::new(
+        EntryKind::Refusal,
+        AuditAction::RefusalsSummarized,
+        actor,
+        source,
+        "",
+    );
     draft.outcome = Some(Outcome::Refused);
     draft
 }
@@ -133,9 +150,13 @@ impl Core {
         Ok(())
     }
 
-    /// Writes the summaries that are due, or all of them before Quorate stops.
-    pub(crate) async fn summarize_refusals(&self, all: bool) {
-        for draft in self.refusals.summaries(Instant::now(), all) {
+    /// Writes all summaries. Call it before Quorate stops.
+    pub(crate) async fn summarize_refusals(&self) {
+        self.record_summaries(self.refusals.end_minute()).await;
+    }
+
+    async fn record_summaries(&self, summaries: Vec<Draft>) {
+        for draft in summaries {
             if let Err(error) = self.log.append(draft).await {
                 tracing::error!(%error, "cannot record the summary of refused requests");
             }
@@ -146,7 +167,8 @@ impl Core {
 /// Runs until Quorate stops.
 pub(crate) async fn summarize(core: Arc<Core>) {
     while core.wait_unless_stopping(CHECK_EVERY).await {
-        core.summarize_refusals(false).await;
+        core.record_summaries(core.refusals.due_summaries(Instant::now()))
+            .await;
     }
 }
 
@@ -164,7 +186,7 @@ mod tests {
 
     use super::*;
 
-    fn refusal(by: Option<&str>, address: &str, action: &str) -> Draft {
+    fn refusal(by: Option<&str>, address: &str, action: AuditAction) -> Draft {
         let source = Source {
             peer: Some(address.to_owned()),
             ..Source::default()
@@ -185,40 +207,49 @@ mod tests {
 
     #[test]
     fn one_user_gets_a_share_and_one_summary() {
-        let (refusals, now) = (Refusals::default(), Instant::now());
+        let refusals = Refusals::default();
+        let now = Instant::now();
         let admitted = (0..1_000)
             .filter(|number| {
-                let action = if number % 2 == 0 { "promote" } else { "remove" };
+                let action = if number % 2 == 0 {
+                    AuditAction::Promote
+                } else {
+                    AuditAction::Remove
+                };
                 refusals.admit(&refusal(Some("viewer-1"), "10.0.0.1", action), now)
             })
             .count();
         assert!((20..150).contains(&admitted), "{admitted}");
-        assert!(refusals.admit(&refusal(Some("viewer-2"), "10.0.0.1", "promote"), now));
-        assert!(refusals.summaries(now, false).is_empty());
-        let summaries = refusals.summaries(now + MINUTE, false);
+        assert!(refusals.admit(
+            &refusal(Some("viewer-2"), "10.0.0.1", AuditAction::Promote),
+            now
+        ));
+        assert!(refusals.due_summaries(now).is_empty());
+        let summaries = refusals.due_summaries(now + MINUTE);
         assert_eq!(summaries.len(), 1);
         let summary = &summaries[0];
         assert_eq!(summary.actor.subject, "viewer-1");
         let left_out = format!("{} more rejected requests", 1_000 - admitted);
         assert!(summary.text.starts_with(&left_out), "{}", summary.text);
         assert!(refusals.admit(
-            &refusal(Some("viewer-1"), "10.0.0.1", "promote"),
+            &refusal(Some("viewer-1"), "10.0.0.1", AuditAction::Promote),
             now + MINUTE
         ));
     }
 
     #[test]
     fn anonymous_callers_share_quota_and_summary() {
-        let (refusals, now) = (Refusals::default(), Instant::now());
+        let refusals = Refusals::default();
+        let now = Instant::now();
         let mut bytes = 0;
         for number in 0..5_000 {
             let address = format!("10.1.{}.{}", number / 250, number % 250);
-            let draft = refusal(None, &address, "sign_in");
+            let draft = refusal(None, &address, AuditAction::SignIn);
             if refusals.admit(&draft, now) {
                 bytes += draft.stored_bytes();
             }
         }
         assert!(bytes <= REFUSALS.most && bytes > REFUSALS.most / 2);
-        assert_eq!(refusals.summaries(now, true).len(), 1);
+        assert_eq!(refusals.end_minute().len(), 1);
     }
 }

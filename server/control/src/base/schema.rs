@@ -208,3 +208,46 @@ const TABLES: &str = "
          name TEXT PRIMARY KEY,
          state TEXT NOT NULL
      ) STRICT;";
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use quorate_test_base::stored::data_directory;
+
+    use crate::{
+        Database,
+        changes::store::ENDED,
+        plans::store::{MAINTENANCE, PLANS},
+        snapshots::store::SNAPSHOTS,
+    };
+
+    #[tokio::test]
+    async fn statements_of_lists_run() {
+        let directory = data_directory();
+        let database = Database::open(directory.path(), None).await.unwrap();
+        for list in [ENDED, MAINTENANCE, PLANS, SNAPSHOTS] {
+            let clusters = list.clusters(&database, |_| true).await.unwrap();
+            let page = list.page::<(String,)>(&database, &clusters, None, 1).await;
+            assert!(page.unwrap().items.is_empty());
+        }
+    }
+
+    mod postgresql {
+        use quorate_test_base::statements::SourceStatements;
+
+        use crate::base::schema::SCHEMA;
+
+        #[tokio::test]
+        async fn both_databases_accept_every_statement() {
+            let statements = SourceStatements::of(env!("CARGO_MANIFEST_DIR"));
+            statements.assert_prepared(&SCHEMA).await;
+            // The test above, those of `housekeeping` and the scenarios `unreadable_work` run these.
+            statements.assert_built_only_in(&[
+                ("base/list.rs", 2),
+                ("plans/store.rs", 3),
+                ("unreadable.rs", 4),
+            ]);
+        }
+    }
+}

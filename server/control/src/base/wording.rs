@@ -1,7 +1,9 @@
 //! The sentences in audit entries, changes and events.
 
 use quorate_domain::permission::roles_with;
-use quorate_model::{ChangeState, ClusterName, Grant, Member, Membership, Permission, Role};
+use quorate_model::{
+    ChangeState, ClusterName, Grant, Member, Membership, Permission, Role, audit::AuditAction,
+};
 
 /// "operator or admin"
 pub(crate) fn roles(permission: Permission) -> String {
@@ -12,8 +14,12 @@ pub(crate) fn roles(permission: Permission) -> String {
     names.join(" or ")
 }
 
-pub(crate) fn not_allowed(action: &str, cluster: Option<&ClusterName>, needs: &str) -> String {
-    let action = action.replace('_', " ");
+pub(crate) fn not_allowed(
+    action: AuditAction,
+    cluster: Option<&ClusterName>,
+    needs: &str,
+) -> String {
+    let action = action.as_str().replace('_', " ");
     match cluster {
         Some(cluster) => format!("Not allowed: “{action}” on {cluster} needs the role {needs}."),
         None => format!("Not allowed: “{action}” needs the role {needs}."),
@@ -88,8 +94,10 @@ pub(crate) fn part_of_plan(difference: &str, title: &str) -> String {
 /// The member of `other` with the name of `member`, if its ID is not in `own`. A restore of etcd gives
 /// every member a new ID.
 fn namesake<'a>(member: &Member, own: &Membership, other: &'a Membership) -> Option<&'a Member> {
-    let mut members = other.members.iter();
-    members.find(|it| it.label() == member.label() && own.member(&it.id).is_none())
+    other
+        .members
+        .iter()
+        .find(|other| other.label() == member.label() && own.member(&other.id).is_none())
 }
 
 /// Describes the difference between two memberships in one sentence; `None` if there is none that
@@ -99,7 +107,8 @@ pub(crate) fn membership_changed(before: &Membership, after: &Membership) -> Opt
     for member in &after.members {
         match before.member(&member.id) {
             None => {
-                let (name, role) = (member.label(), role(member.role));
+                let name = member.label();
+                let role = role(member.role);
                 parts.push(match namesake(member, after, before) {
                     Some(old) if old.role == member.role => format!("{name} has a new ID"),
                     Some(_) => format!("{name} has a new ID and is now {role}"),

@@ -8,7 +8,7 @@ use quorate_model::{
     Action, Approvals, AuthMethod, Change, ChangeId, ClusterName, ClusterView, PartOf, Preview,
 };
 
-use super::jobs::snapshot_running;
+use super::running::snapshot_running;
 use crate::{
     ChangeParameters, Changes, ControlError, Operator, Result,
     approvals::idempotency,
@@ -16,8 +16,6 @@ use crate::{
     monitor::member_names,
 };
 
-mod access;
-mod approval;
 mod change_request;
 pub(crate) mod request;
 
@@ -36,11 +34,12 @@ impl Changes {
     pub(crate) async fn submit_part(
         &self,
         operator: &Operator,
-        target: (&ClusterName, &Action),
+        cluster: &ClusterName,
+        action: &Action,
         request: ChangeParameters,
         mandate: Mandate,
     ) -> Result<Change> {
-        let mut request = ChangeRequest::new(self, operator, target, request);
+        let mut request = ChangeRequest::new(self, operator, cluster, action, request);
         request.mandate = Some(mandate);
         request.run().await
     }
@@ -79,7 +78,7 @@ impl Changes {
     ) -> Result<Preview> {
         let monitor = self
             .monitor
-            .target_of(operator, (cluster, group), action)
+            .target_of(operator, cluster, group, action)
             .await?;
         validate_action(action)?;
         let view = self.monitor.view_for_change(&monitor).await;
@@ -103,7 +102,7 @@ impl Changes {
             .preview(operator, monitor.name(), &[action.verb()])
             .await?
         {
-            approval::add_to_preview(&mut preview, needed);
+            change_request::add_approvals_to_preview(&mut preview, needed);
         }
         Ok(preview)
     }
@@ -122,8 +121,8 @@ impl Changes {
         action: &Action,
         request: &ChangeParameters,
     ) -> Result<Change> {
-        let target = (&ClusterName::from(cluster), action);
-        let request = ChangeRequest::new(self, operator, target, trimmed(request));
+        let cluster = &ClusterName::from(cluster);
+        let request = ChangeRequest::new(self, operator, cluster, action, trimmed(request));
         request.run().await
     }
 
@@ -148,8 +147,7 @@ impl Changes {
                 doing: "submitting something that is not a change",
             });
         };
-        let target = (cluster, action);
-        let mut request = ChangeRequest::new(self, operator, target, trimmed(request));
+        let mut request = ChangeRequest::new(self, operator, cluster, action, trimmed(request));
         request.proof = Some(proof);
         request.run().await
     }

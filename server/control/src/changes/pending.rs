@@ -11,16 +11,18 @@ use quorate_domain::{
 use quorate_model::{
     Action, Actor, Approvals, Axis, Change, ChangeState, Check, ClusterView, IssueCode, Level,
     Permission, ReasonCode, Severity, StepState, Verb,
-    audit::{EntryKind, Outcome},
+    audit::{AuditAction, EntryKind, Outcome},
 };
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::MutexGuard;
 
-use super::{jobs, store::SlotResult};
+use super::{
+    running,
+    store::{ApprovalRequest, SlotResult},
+};
 use crate::{
-    ChangeParameters, Changes, ControlError, Decision, Operator, Result,
-    approvals::{Pending, RequestEnd, Requester, Subject, Vote, waiting_for},
+    Changes, ControlError, Decision, Operator, Result,
+    approvals::{Pending, RecordedEnd, Requester, Subject, Vote, waiting_for},
     auth::step_up::{ProofId, ProtectedAction},
     base::detached,
     monitor::{ClusterMonitor, POLL_WAIT},
@@ -33,15 +35,6 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const BUSY: &str = "Another change is running on this cluster. This change is approved.";
 const UNSEEN: &str = "The current status of the cluster is unknown. This change is approved.";
 const NOT_WRITABLE: &str = "The audit log cannot be written. This change is approved.";
-
-/// What the store keeps to run the change later.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct ApprovalRequest {
-    pub(crate) requester: Requester,
-    pub(crate) request: ChangeParameters,
-    /// The cluster state that the request was based on.
-    pub(crate) basis: PreviewBasis,
-}
 
 struct PendingChange<'a> {
     changes: &'a Changes,
@@ -95,7 +88,8 @@ impl Changes {
     }
 
     async fn vote(&self, id: &str, vote: Vote) -> Result<Change> {
-        let (changes, change) = (self.clone(), self.get(&vote.operator, id).await?);
+        let changes = self.clone();
+        let change = self.get(&vote.operator, id).await?;
         detached("deciding on a change", async move {
             changes
                 .approvals
@@ -121,15 +115,21 @@ impl Changes {
         decision: &Decision,
     ) -> Result<Change> {
         let change = self.get(operator, id).await?;
-        let (changes, operator, decision) = (self.clone(), operator.clone(), decision.clone());
+        let changes = self.clone();
+        let operator = operator.clone();
+        let decision = decision.clone();
         detached("cancelling a change", async move {
             let cancelled = changes.withdraw(&operator, &change, &decision).await;
             if let Err(
                 error @ (ControlError::NotAllowed { .. } | ControlError::NotWaiting { .. }),
             ) = &cancelled
             {
-                let draft =
-                    decision.rejection(Subject::Change(&change), &operator, "cancel", error);
+                let draft = decision.rejection(
+                    Subject::Change(&change),
+                    &operator,
+                    AuditAction::Cancel,
+                    error,
+                );
                 changes.core.refused(draft).await;
             }
             cancelled
@@ -143,10 +143,11 @@ impl Changes {
         change: &Change,
         decision: &Decision,
     ) -> Result<Change> {
-        let (subject, name) = (Subject::Change(change), &operator.actor.name);
+        let subject = Subject::Change(change);
+        let name = &operator.actor.name;
         self.require_may_cancel(operator, change).await?;
         decision.validate(subject)?;
-        let entry = |action: &str, what: &str| Draft {
+        let entry = |action: AuditAction, what: &str| Draft {
             reason: decision.audited_reason(),
             ..subject.draft(Some(operator), action, Outcome::Succeeded, what)
         };
@@ -155,7 +156,7 @@ impl Changes {
             let what = format!("{name} cancelled the wait for the result.");
             self.core
                 .log
-                .append(entry("change_wait_cancelled", &what))
+                .append(entry(AuditAction::ChangeWaitCancelled, &what))
                 .await?;
             return self.cancel_wait(&change.id).await;
         }
@@ -166,7 +167,7 @@ impl Changes {
             return Err(pending.subject().not_waiting());
         }
         let text = format!("Cancelled by {name} before anything was sent.");
-        let draft = entry("change_cancelled", &text);
+        let draft = entry(AuditAction::ChangeCancelled, &text);
         self.approvals
             .end(&mut pending, Stage::Withdrawn, text, draft)
             .await?;
@@ -174,7 +175,8 @@ impl Changes {
     }
 
     async fn require_may_cancel(&self, operator: &Operator, change: &Change) -> Result<()> {
-        let (access, permission) = (&self.access, Permission::Administer);
+        let access = &self.access;
+        let permission = Permission::Administer;
         let is_requester = match self.change_table.approval_request(&change.id).await? {
             Some(request) => request.requester.person == access.person(&operator.actor).await?,
             None => change.requested_by.subject == operator.actor.subject,
@@ -244,11 +246,11 @@ impl Changes {
         Ok(())
     }
 
-    async fn end_unstarted(&self, change: &mut Change, end: RequestEnd) {
+    async fn end_unstarted(&self, change: &mut Change, end: RecordedEnd) {
         if let Some(approvals) = &mut change.approvals {
             approvals.denied = end.denial;
         }
-        jobs::steps::end(change, end.stage.shown(), end.text, self.core.now());
+        running::steps::end(change, end.stage.shown(), end.text, self.core.now());
         change.outcome_seq = Some(end.seq);
         // In memory first: a change that the log records as ended must not run because its row could not be
         // written.
@@ -261,7 +263,7 @@ impl Changes {
         self.cache.put(change);
         self.approvals.track(Subject::Change(change));
         if let Some(monitor) = self.monitor_of(change) {
-            let happened = vec![jobs::change_event(change)];
+            let happened = vec![running::change_event(change)];
             self.monitor
                 .events
                 .add(monitor.name(), self.core.now(), happened);
@@ -312,7 +314,7 @@ impl Pending for PendingChange<'_> {
     fn cluster_state(&self) -> Value {
         let now = self.changes.core.now();
         self.monitor.map_or(Value::Null, |monitor| {
-            jobs::audited_state(&monitor.view(now), &[])
+            running::audited_state(&monitor.view(now), &[])
         })
     }
 
@@ -349,7 +351,7 @@ impl Pending for PendingChange<'_> {
         if let Err(error) = monitor.may_join(action) {
             return Ok(vec![format!("{error}.")]);
         }
-        if for_now.is_empty() && jobs::snapshot_running(monitor, action).is_none() {
+        if for_now.is_empty() && running::snapshot_running(monitor, action).is_none() {
             self.run(monitor, &view).await?;
         } else {
             self.wait(BUSY);
@@ -357,7 +359,7 @@ impl Pending for PendingChange<'_> {
         Ok(Vec::new())
     }
 
-    async fn end(&mut self, end: RequestEnd) -> Result<()> {
+    async fn end(&mut self, end: RecordedEnd) -> Result<()> {
         self.changes.end_unstarted(&mut self.change, end).await;
         Ok(())
     }
@@ -398,8 +400,10 @@ impl PendingChange<'_> {
 
     /// Takes the slot, records the intent with the approvers, and runs the change.
     async fn run(&mut self, monitor: &Arc<ClusterMonitor>, view: &ClusterView) -> Result<()> {
-        let (changes, saved) = (self.changes, self.request()?.clone());
-        let (operator, mut change) = (saved.requester.operator(), self.change.clone());
+        let changes = self.changes;
+        let saved = self.request()?.clone();
+        let operator = saved.requester.operator();
+        let mut change = self.change.clone();
         change.prepared = change::prepare(view, &change.action);
         change.checks = preflight::check(view, &change.action);
         change.waiting_for = None;
@@ -407,13 +411,14 @@ impl PendingChange<'_> {
             self.wait(BUSY);
             return Ok(());
         }
-        let (verb, text) = (change.action.verb().as_str(), format!("{}.", change.title));
+        let verb = change.action.verb();
+        let text = format!("{}.", change.title);
         let mut draft = Draft::by(&operator, EntryKind::Intent, verb, text);
         saved
             .request
             .add_to(&mut draft, &change.cluster, &change.action);
         draft.change = Some(change.id.clone());
-        draft.seen = jobs::audited_state(view, &change.checks);
+        draft.seen = running::audited_state(view, &change.checks);
         draft.sent = serde_json::to_value(&change.prepared.step).unwrap_or(Value::Null);
         if let Some(approvals) = &change.approvals {
             draft.approvals.clone_from(&approvals.given);
@@ -426,9 +431,10 @@ impl PendingChange<'_> {
                 return Err(error.into());
             }
         };
-        jobs::steps::end_running(&mut change, StepState::Done, changes.core.now());
-        (change.state, change.intent_seq) = (ChangeState::Running, Some(intent.seq()));
-        jobs::start(changes, monitor, change.clone(), operator, intent).await;
+        running::steps::end_running(&mut change, StepState::Done, changes.core.now());
+        change.state = ChangeState::Running;
+        change.intent_seq = Some(intent.seq());
+        running::start(changes, monitor, change.clone(), operator, intent).await;
         self.change = change;
         Ok(())
     }

@@ -1,13 +1,15 @@
 //! Rows of changes, the slots of each cluster, and Idempotency-Keys.
 
 use quorate_database::{Query, query, query_as, signed};
+use quorate_domain::change::PreviewBasis;
 use quorate_model::{Change, ChangeId, ChangeState, ClusterName};
+use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use super::{jobs::StepResponse, pending::ApprovalRequest};
+use super::running::StepResponse;
 use crate::{
-    ControlError, Database, Json, Result,
-    approvals::{Subject, idempotency::IdempotencyKey},
+    ChangeParameters, ControlError, Database, Json, Result,
+    approvals::{Requester, Subject, idempotency::IdempotencyKey},
     base::list::List,
 };
 
@@ -17,6 +19,15 @@ pub(crate) const ENDED: List = List {
     condition: "final = 1",
     doing: "listing changes",
 };
+
+/// What the store keeps to run the change later.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ApprovalRequest {
+    pub(crate) requester: Requester,
+    pub(crate) request: ChangeParameters,
+    /// The cluster state that the request was based on.
+    pub(crate) basis: PreviewBasis,
+}
 
 /// Result of an attempt to take a slot for a change.
 pub(crate) enum SlotResult {
@@ -29,10 +40,10 @@ pub(crate) enum SlotResult {
 /// the cluster, 0 for a snapshot. In a program with many groups each group has two slots of its
 /// own, derived from the digest of its name.
 fn slot(change: &Change) -> i64 {
-    let place = i64::from(change.action.is_exclusive());
+    let kind = i64::from(change.action.is_exclusive());
     match &change.group {
-        Some(group) => (slot_number(group) << 1) | place,
-        None => place,
+        Some(group) => (slot_number(group) << 1) | kind,
+        None => kind,
     }
 }
 
@@ -215,7 +226,9 @@ impl ChangeTable {
     pub(crate) async fn approval_request(&self, id: &ChangeId) -> Result<Option<ApprovalRequest>> {
         let request = query_as("SELECT approval_request FROM changes WHERE id = ?").bind(&id.0);
         let found: Option<(Option<Json<_>>,)> = self.0.row("reading an approval", request).await?;
-        Ok(found.and_then(|(request,)| request).map(|Json(it)| it))
+        Ok(found
+            .and_then(|(request,)| request)
+            .map(|Json(request)| request))
     }
 }
 

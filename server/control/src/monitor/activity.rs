@@ -2,21 +2,20 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use quorate_audit_log::{DeletionPermit, LogIssue, MAX_PAGE_SIZE};
+use quorate_audit_log::DeletionPermit;
 use quorate_domain::{activity, text};
 use quorate_limits::{ACTIVITY_EVENTS, ACTIVITY_STATES};
 use quorate_model::{
-    ActivityItem, ActivityOverview, ActivityQuery, ClusterName, Event, EventKind, LaneState,
-    Timestamp,
+    ActivityItem, ActivityOverview, ActivityQuery, ClusterName, EventKind, LaneState, Timestamp,
 };
 
 use super::{
-    groups::split_group,
-    problems::{is_same_issue, text_for_everybody},
-    states::STATES,
+    issues::{is_same_issue, text_for_everybody},
+    split_group,
+    states::{Heartbeat, STATES, SaveWhen},
     watch::POLL_TIMEOUT,
 };
-use crate::{ControlError, Monitor, Operator, Page, Result};
+use crate::{ControlError, Monitor, Operator, Page, Result, base::issue::ConsoleIssue};
 
 /// How often new states are written, all in one transaction.
 const SAVE_EVERY: Duration = Duration::from_secs(1);
@@ -50,28 +49,6 @@ impl Monitor {
         Ok(page.map(|event| text::activity_item(&event)))
     }
 
-    /// The events of one cluster or group as data: after the event `after`, between two times (both included),
-    /// oldest first.
-    ///
-    /// # Errors
-    /// As [`Monitor::activity`].
-    pub async fn history(
-        &self,
-        operator: &Operator,
-        (cluster, group): (&str, Option<&str>),
-        between: (Option<Timestamp>, Option<Timestamp>),
-        after: u64,
-        limit: u32,
-    ) -> Result<Page<Event>> {
-        let key = match group {
-            Some(group) => self.group_timeline(operator, cluster, group).await?,
-            None => self.visible(operator, cluster)?.key(),
-        };
-        let limit = limit.clamp(1, MAX_PAGE_SIZE);
-        let items = self.events.table.between(&key, between, after, limit + 1);
-        Ok(Page::of(items.await?, limit, |event| event.id))
-    }
-
     /// The sentence and the lanes of a period; without `to`, it ends now. A group has the lane of its
     /// program.
     ///
@@ -87,23 +64,26 @@ impl Monitor {
         let now = self.core.now();
         let end = to.map_or(now, |to| to.min(now));
         let from = from.min(end);
-        self.write_states(false).await;
+        self.write_states(SaveWhen::Changed).await;
         let only = cluster.map(|name| split_group(name).0);
         let names = self.clusters_with_activity(operator, only).await?;
         let mut samples = self.states.between(&names, from, end).await?;
         // A cluster that was removed before the period has no lane.
-        samples.retain(|_, it| it.iter().any(|it| it.state != LaneState::NotWatched));
+        samples.retain(|_, lane| {
+            lane.iter()
+                .any(|sample| sample.state != LaneState::NotWatched)
+        });
         for name in self.visible_names(operator) {
             if only.is_none_or(|only| only == name.as_str()) {
                 samples.entry(name).or_default();
             }
         }
-        Ok(activity::overview(&samples, (from, end), to.is_none()))
+        Ok(activity::overview(&samples, from, end, to.is_none()))
     }
 
     fn visible_names(&self, operator: &Operator) -> Vec<ClusterName> {
         let clusters = self.visible_clusters(operator);
-        clusters.map(|it| it.name().clone()).collect()
+        clusters.map(|monitor| monitor.name().clone()).collect()
     }
 
     /// Also clusters that are no longer configured.
@@ -112,8 +92,11 @@ impl Monitor {
         operator: &Operator,
         only: Option<&str>,
     ) -> Result<Vec<ClusterName>> {
-        let saved = STATES.clusters(&self.states.database, |name| self.sees(operator, name));
-        let mut names: BTreeSet<ClusterName> = saved.await?.into_iter().collect();
+        let mut names: BTreeSet<ClusterName> = STATES
+            .clusters(&self.states.database, |name| self.sees(operator, name))
+            .await?
+            .into_iter()
+            .collect();
         names.extend(self.visible_names(operator));
         match only {
             None => Ok(names.into_iter().collect()),
@@ -146,25 +129,29 @@ impl Monitor {
 
     /// Records the start, and the end of the previous run if that has crashed. Precedes all polls.
     pub(crate) async fn record_start(&self, version: &str) -> Result<()> {
-        let (now, own) = (self.core.now(), ClusterName::default());
+        let now = self.core.now();
+        let own = ClusterName::default();
         self.states.load(now).await?;
         let mut gap_ms = None;
-        if let Some((heartbeat, is_orderly)) = self.states.heartbeat().await? {
+        if let Some(heartbeat) = self.states.heartbeat().await? {
             let last_event = self.events.table.last().await?;
             let last_seen = last_event
-                .map_or(heartbeat, |it| it.at.max(heartbeat))
+                .map_or(heartbeat.at, |event| event.at.max(heartbeat.at))
                 .min(now);
             self.states.close_all(last_seen);
-            if !is_orderly {
-                self.events
-                    .add(&own, last_seen, vec![EventKind::Stopped { is_orderly }]);
+            if !heartbeat.has_stopped {
+                self.events.add(
+                    &own,
+                    last_seen,
+                    vec![EventKind::Stopped { is_orderly: false }],
+                );
             }
             gap_ms = Some(now.since(last_seen));
         }
         let version = version.to_owned();
         self.events
             .add(&own, now, vec![EventKind::Started { version, gap_ms }]);
-        self.write_states(true).await;
+        self.write_states(SaveWhen::Always).await;
         Ok(())
     }
 
@@ -173,9 +160,14 @@ impl Monitor {
         if !self.states.is_watching() {
             return;
         }
-        let (now, stopped) = (self.core.now(), EventKind::Stopped { is_orderly: true });
+        let now = self.core.now();
+        let stopped = EventKind::Stopped { is_orderly: true };
         self.events.add(&ClusterName::default(), now, vec![stopped]);
-        if let Err(error) = self.states.save((now, true), true).await {
+        let heartbeat = Heartbeat {
+            at: now,
+            has_stopped: true,
+        };
+        if let Err(error) = self.states.save(heartbeat, SaveWhen::Always).await {
             tracing::warn!(%error, "cannot save the time of the stop");
         }
     }
@@ -191,16 +183,21 @@ impl Monitor {
             let is_due = now < last_heartbeat || now.since(last_heartbeat) >= HEARTBEAT_MS;
             if is_due {
                 last_heartbeat = now;
+                self.write_states(SaveWhen::Always).await;
+            } else {
+                self.write_states(SaveWhen::Changed).await;
             }
-            self.write_states(is_due).await;
         }
     }
 
     /// What fails is written with the next attempt.
-    async fn write_states(&self, is_due: bool) {
-        let saved = self.states.save((self.core.now(), false), is_due).await;
+    async fn write_states(&self, when: SaveWhen) {
+        let saved = self
+            .states
+            .save(Heartbeat::running(self.core.now()), when)
+            .await;
         if let Err(error) = saved
-            && is_due
+            && when == SaveWhen::Always
         {
             tracing::warn!(%error, "cannot save the states of clusters");
         }
@@ -210,30 +207,34 @@ impl Monitor {
     /// They belong to one run: the stop ends them, and the next run reports those that it finds.
     pub(super) fn record_own_issues(
         &self,
-        before: &[(Timestamp, LogIssue)],
-        after: &[(Timestamp, LogIssue)],
+        before: &[(Timestamp, ConsoleIssue)],
+        after: &[(Timestamp, ConsoleIssue)],
     ) {
         let now = self.core.now();
-        let lacks = |all: &[(Timestamp, LogIssue)], one: &LogIssue| {
-            all.iter().all(|(_, it)| !is_same_issue(it, one))
+        let lacks = |all: &[(Timestamp, ConsoleIssue)], one: &ConsoleIssue| {
+            all.iter().all(|(_, other)| !is_same_issue(other, one))
         };
-        let ended = before.iter().filter(|(_, it)| lacks(after, it));
-        let ended = ended.map(|(since, it)| EventKind::IssueCleared {
-            code: it.code,
-            member: None,
-            severity: it.severity,
-            is_planned: false,
-            text: text_for_everybody(it.code, &it.text),
-            lasted_ms: now.since(*since),
-        });
-        let started = after.iter().filter(|(_, it)| lacks(before, it));
-        let started = started.map(|(_, it)| EventKind::IssueRaised {
-            code: it.code,
-            member: None,
-            severity: it.severity,
-            is_planned: false,
-            text: text_for_everybody(it.code, &it.text),
-        });
+        let ended = before
+            .iter()
+            .filter(|(_, issue)| lacks(after, issue))
+            .map(|(since, issue)| EventKind::IssueCleared {
+                code: issue.code,
+                member: None,
+                severity: issue.severity,
+                is_planned: false,
+                text: text_for_everybody(issue.code, &issue.text),
+                lasted_ms: now.since(*since),
+            });
+        let started = after
+            .iter()
+            .filter(|(_, issue)| lacks(before, issue))
+            .map(|(_, issue)| EventKind::IssueRaised {
+                code: issue.code,
+                member: None,
+                severity: issue.severity,
+                is_planned: false,
+                text: text_for_everybody(issue.code, &issue.text),
+            });
         self.events
             .add(&ClusterName::default(), now, ended.chain(started).collect());
     }

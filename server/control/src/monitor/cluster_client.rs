@@ -5,9 +5,9 @@ use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
 use quorate_audit_log::Intent;
-use quorate_domain::{groups::GroupTable, health::Lineage};
-use quorate_drivers::{
-    Applied, Depth, Driver, Exchange, RestartTest, SnapshotTarget, discovery::MemberAddresses,
+use quorate_domain::groups::GroupTable;
+use quorate_driver_api::{
+    Applied, Depth, Driver, Exchange, PollContext, RestartTest, SnapshotTarget,
 };
 use quorate_model::{MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport};
 use serde_json::Value;
@@ -18,11 +18,20 @@ const CONFIRM_GRACE: Duration = Duration::from_secs(3);
 
 pub(crate) struct ClusterClient {
     driver: Arc<dyn Driver>,
+    seeds: Vec<String>,
 }
 
 impl ClusterClient {
     pub(crate) fn new(driver: Arc<dyn Driver>) -> Self {
-        Self { driver }
+        Self {
+            driver,
+            seeds: Vec::new(),
+        }
+    }
+
+    /// For a configured cluster; a group has no seeds.
+    pub(crate) fn with_seeds(self, seeds: Vec<String>) -> Self {
+        Self { seeds, ..self }
     }
 
     pub(crate) fn uses(&self, driver: &Arc<dyn Driver>) -> bool {
@@ -33,10 +42,11 @@ impl ClusterClient {
     pub(crate) async fn poll(
         &self,
         depth: Depth,
+        context: &PollContext,
         deadline: Duration,
         grace: Duration,
     ) -> Option<Observation> {
-        let polled = AssertUnwindSafe(self.driver.poll(depth, deadline)).catch_unwind();
+        let polled = AssertUnwindSafe(self.driver.poll(depth, context, deadline)).catch_unwind();
         match tokio::time::timeout(deadline + grace, polled).await {
             Ok(Ok(observation)) => Some(observation),
             Ok(Err(_panic)) => {
@@ -50,22 +60,13 @@ impl ClusterClient {
         }
     }
 
-    pub(crate) fn recall(&self, history: &Lineage, addresses: &MemberAddresses) {
-        self.driver.recall(history, addresses);
-    }
-
     pub(crate) fn cluster_id(&self) -> Option<String> {
         self.driver.cluster_id()
     }
 
     /// The seeds as configured.
     pub(crate) fn seeds(&self) -> Vec<String> {
-        self.driver.seeds()
-    }
-
-    /// Polls these addresses too while no node reports the membership.
-    pub(crate) fn set_fallback_addresses(&self, places: &[url::Url]) {
-        self.driver.set_fallback_addresses(places);
+        self.seeds.clone()
     }
 
     /// The groups of a multi-group program.
@@ -110,8 +111,10 @@ impl ClusterClient {
 
     /// Empty if the driver panicked, which must not end the polls.
     pub(crate) async fn traffic(&self, deadline: Duration) -> Vec<(MemberId, TrafficReport)> {
-        let reading = AssertUnwindSafe(self.driver.traffic(deadline)).catch_unwind();
-        reading.await.unwrap_or_default()
+        AssertUnwindSafe(self.driver.traffic(deadline))
+            .catch_unwind()
+            .await
+            .unwrap_or_default()
     }
 
     pub(crate) async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
@@ -140,7 +143,7 @@ impl ClusterClient {
         &self,
         intent: Intent,
         step: &Step,
-        place: &SnapshotTarget,
+        target: &SnapshotTarget,
         longest: Duration,
     ) -> Applied {
         tracing::info!(
@@ -148,7 +151,7 @@ impl ClusterClient {
             action = step.action.verb().as_str(),
             "sending"
         );
-        let sending = intent.send(async { self.driver.apply(step, place).await });
+        let sending = intent.send(async { self.driver.apply(step, target).await });
         let text = match tokio::time::timeout(longest, sending).await {
             Ok(Some(applied)) => return applied,
             Ok(None) => "this instance has lost its lock in the database".to_owned(),

@@ -49,28 +49,31 @@ pub(crate) fn update(view: &ClusterView) {
     let tolerates = tolerates.map_or(f64::NAN, f64::from);
     gauge("quorate_cluster_failures_tolerated", tolerates);
     for severity in Severity::ALL {
-        let issues = view.issues.iter().filter(|it| it.severity == severity);
+        let issues = view
+            .issues
+            .iter()
+            .filter(|issue| issue.severity == severity);
         metrics::gauge!(
             "quorate_cluster_issues_by_severity",
             "cluster" => name.to_owned(), "severity" => severity.as_str()
         )
         .set(number(issues.count()));
     }
-    for (state, state_name) in MemberState::NAMES {
-        let members = view.members.iter().filter(|it| it.state == state);
+    for &state in MemberState::ALL {
+        let members = view.members.iter().filter(|member| member.state == state);
         metrics::gauge!(
-            "quorate_cluster_members", "cluster" => name.to_owned(), "state" => state_name
+            "quorate_cluster_members", "cluster" => name.to_owned(), "state" => state.as_str()
         )
         .set(number(members.count()));
     }
     gauge("quorate_cluster_zones", number(view.zones.len()));
-    let critical = view.zones.iter().filter(|it| !it.survives_loss);
+    let critical = view.zones.iter().filter(|zone| !zone.survives_loss);
     gauge("quorate_cluster_zones_critical", number(critical.count()));
     update_zones(view);
     if let Some(policy) = &view.policy {
-        for (state, state_name) in PolicyState::NAMES {
+        for &state in PolicyState::ALL {
             metrics::gauge!(
-                "quorate_cluster_policy", "cluster" => name.to_owned(), "state" => state_name
+                "quorate_cluster_policy", "cluster" => name.to_owned(), "state" => state.as_str()
             )
             .set(number((policy.state == state).into()));
         }
@@ -79,8 +82,8 @@ pub(crate) fn update(view: &ClusterView) {
 
 /// For a cluster whose policy was removed.
 pub(crate) fn clear_policy(cluster: &ClusterName) {
-    for (_, state) in PolicyState::NAMES {
-        metrics::gauge!("quorate_cluster_policy", "cluster" => cluster.to_string(), "state" => state)
+    for state in PolicyState::ALL {
+        metrics::gauge!("quorate_cluster_policy", "cluster" => cluster.to_string(), "state" => state.as_str())
             .set(0.0);
     }
 }
@@ -94,11 +97,11 @@ fn update_zones(view: &ClusterView) {
         }
     }
     for name in names.iter() {
-        let zone = view.zones.iter().find(|it| it.name == *name);
+        let zone = view.zones.iter().find(|zone| zone.name == *name);
         metrics::gauge!(
             "quorate_zone_survives_loss", "cluster" => view.name.to_string(), "zone" => name.clone()
         )
-        .set(zone.map_or(f64::NAN, |it| number(it.survives_loss.into())));
+        .set(zone.map_or(f64::NAN, |zone| number(zone.survives_loss.into())));
     }
 }
 
@@ -129,14 +132,15 @@ pub(crate) fn update_restore_tests(view: &ClusterView, tests: &RestoreTestStatus
 
 /// Whether a maintenance or a plan explains all that reduces the availability.
 fn is_risk_planned(issues: &[Issue]) -> bool {
-    let is_problem = |it: &Issue| it.code.affects_verdict() && it.severity >= Severity::Warning;
-    issues.iter().any(|it| it.muted) && !issues.iter().any(is_problem)
+    let is_risk =
+        |issue: &Issue| issue.code.affects_verdict() && issue.severity >= Severity::Warning;
+    issues.iter().any(|issue| issue.muted) && !issues.iter().any(is_risk)
 }
 
 /// Updates the number of issues about Quorate itself.
 pub(crate) fn update_own_issues(severities: impl Iterator<Item = Severity> + Clone) {
     for severity in Severity::ALL {
-        let issues = severities.clone().filter(|it| *it == severity);
+        let issues = severities.clone().filter(|other| *other == severity);
         metrics::gauge!("quorate_own_issues", "severity" => severity.as_str())
             .set(number(issues.count()));
     }
@@ -152,13 +156,13 @@ mod tests {
 
     use super::*;
 
-    fn issue(code: IssueCode, severity: Severity, muted: bool) -> Issue {
+    fn issue(code: IssueCode, severity: Severity) -> Issue {
         Issue {
             code,
             member: None,
             since: Timestamp::default(),
             severity,
-            muted,
+            muted: false,
             text: String::new(),
             hint: None,
             next_steps: Vec::new(),
@@ -169,13 +173,16 @@ mod tests {
     #[test]
     fn other_failure_or_overdue_maintenance_is_not_planned() {
         assert!(!is_risk_planned(&[]));
-        let stopped = issue(IssueCode::MemberUnreachable, Severity::Info, true);
+        let stopped = Issue {
+            muted: true,
+            ..issue(IssueCode::MemberUnreachable, Severity::Info)
+        };
         for (code, severity, expected) in [
             (IssueCode::PlainHttp, Severity::Warning, true),
             (IssueCode::MemberUnreachable, Severity::Critical, false),
             (IssueCode::MaintenanceOverdue, Severity::Warning, false),
         ] {
-            let issues = [stopped.clone(), issue(code, severity, false)];
+            let issues = [stopped.clone(), issue(code, severity)];
             assert_eq!(is_risk_planned(&issues), expected, "{code:?}");
         }
     }

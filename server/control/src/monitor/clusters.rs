@@ -1,37 +1,37 @@
-//! Clusters as configured: who may see them, and where new members may run.
+//! Clusters as configured: who may see them, where new members may run, and how they come and go while
+//! Quorate runs.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
+use parking_lot::RwLock;
 use quorate_domain::permission::allows;
-use quorate_drivers::Driver;
-use quorate_model::{Action, ClusterName, Permission, Registration};
+use quorate_driver_api::Driver;
+use quorate_model::{Action, ClusterName, Permission, Registration, audit::AuditAction};
+use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard};
 
 use super::{
     ClusterMonitor,
     cluster_client::ClusterClient,
+    cluster_metrics,
     join_rules::{Address, JoinRule, correction, peer_url_instead},
-    registry::Registry,
     store::{ClusterTable, SavedClusterState},
+    watch,
+    watch::{CheckedSetup, ClusterScope},
 };
-use crate::{
-    ControlError, Database, Monitor, Operator, PollIntervals, Result, auth::Scope, base::list::List,
-};
+use crate::{ControlError, Database, Monitor, Operator, PollIntervals, Result, base::list::List};
 
 /// A cluster to monitor: its configuration and its driver.
 pub struct ClusterSetup {
     pub registration: Registration,
     pub driver: Arc<dyn Driver>,
+    /// As configured. The saved addresses of a cluster are valid only for the same seeds.
+    pub seeds: Vec<String>,
     /// Where new members may run: `https://10.20.0.0/16:8200` or an exact address.
     pub join_allowed: Vec<String>,
     pub polling: PollIntervals,
-}
-
-/// A valid [`ClusterSetup`].
-pub(crate) struct CheckedSetup {
-    pub(crate) registration: Registration,
-    pub(super) driver: Arc<dyn Driver>,
-    pub(super) join_allowed: Vec<JoinRule>,
-    pub(super) polling: PollIntervals,
 }
 
 /// `read_only` applies to all clusters.
@@ -52,6 +52,7 @@ pub(crate) fn check(setups: Vec<ClusterSetup>, read_only: bool) -> Result<Vec<Ch
             join_allowed: rules.collect::<Result<_>>()?,
             registration,
             driver: setup.driver,
+            seeds: setup.seeds,
             polling: setup.polling,
         })
     };
@@ -60,7 +61,8 @@ pub(crate) fn check(setups: Vec<ClusterSetup>, read_only: bool) -> Result<Vec<Ch
 
 impl CheckedSetup {
     pub(crate) fn into_monitor(self, saved: SavedClusterState) -> Arc<ClusterMonitor> {
-        let (client, rules) = (ClusterClient::new(self.driver), self.join_allowed);
+        let client = ClusterClient::new(self.driver).with_seeds(self.seeds);
+        let rules = self.join_allowed;
         let monitor = ClusterMonitor::new(self.registration, client, rules, self.polling, saved);
         Arc::new(monitor)
     }
@@ -78,22 +80,6 @@ pub(crate) async fn load_monitors(
         clusters.insert(setup.into_monitor(saved));
     }
     Ok(clusters)
-}
-
-/// A cluster's name and tags at one moment.
-pub(crate) enum ClusterScope {
-    Registered(Arc<Registration>),
-    /// It has no tags.
-    Unregistered(ClusterName),
-}
-
-impl ClusterScope {
-    pub(crate) fn get(&self) -> Scope<'_> {
-        match self {
-            Self::Registered(registration) => (&registration.name, &registration.tags),
-            Self::Unregistered(name) => (name, &[]),
-        }
-    }
 }
 
 fn join_rule(cluster: &ClusterName, text: &str) -> Result<JoinRule> {
@@ -124,7 +110,10 @@ impl ClusterMonitor {
         if Address::parse(address).is_some_and(allows) {
             return Ok(());
         }
-        let members = self.membership().map(|it| it.members).unwrap_or_default();
+        let members = self
+            .membership()
+            .map(|membership| membership.members)
+            .unwrap_or_default();
         let wrong_port = peer_url_instead(address, self.registration().kind, &members);
         Err(ControlError::AddressNotAllowed {
             address: address.to_owned(),
@@ -138,7 +127,7 @@ impl Monitor {
         let monitor = self.clusters.get(cluster);
         monitor.map_or_else(
             || ClusterScope::Unregistered(cluster.clone()),
-            |it| it.scope(),
+            |monitor| monitor.scope(),
         )
     }
 
@@ -149,13 +138,18 @@ impl Monitor {
     pub async fn require_permission(
         &self,
         operator: &Operator,
-        (permission, cluster): (Permission, Option<&ClusterName>),
-        action: &str,
+        permission: Permission,
+        cluster: Option<&ClusterName>,
+        action: AuditAction,
     ) -> Result<()> {
         let scope = cluster.map(|name| self.scope(name));
-        let needed = (permission, scope.as_ref().map(ClusterScope::get));
         self.access
-            .require_permission(operator, needed, action)
+            .require_permission(
+                operator,
+                permission,
+                scope.as_ref().map(ClusterScope::get),
+                action,
+            )
             .await
     }
 
@@ -176,7 +170,8 @@ impl Monitor {
         &self,
         operator: &Operator,
         only: Option<&str>,
-        (list, database): (&List, &Database),
+        list: &List,
+        database: &Database,
     ) -> Result<Vec<ClusterName>> {
         match only {
             Some(name) => Ok(vec![self.visible(operator, name)?.name().clone()]),
@@ -191,8 +186,9 @@ impl Monitor {
         &self,
         operator: &Operator,
     ) -> impl Iterator<Item = Arc<ClusterMonitor>> {
-        let clusters = self.clusters.values();
-        clusters.filter(move |monitor| monitor.is_visible(operator))
+        self.clusters
+            .values()
+            .filter(move |monitor| monitor.is_visible(operator))
     }
 
     /// The cluster of this name, if `operator` may see it.
@@ -201,5 +197,94 @@ impl Monitor {
         monitor
             .filter(|monitor| monitor.is_visible(operator))
             .ok_or_else(|| ControlError::not_found("cluster", name))
+    }
+}
+
+/// All configured clusters, by name.
+#[derive(Default)]
+pub(crate) struct Registry(RwLock<BTreeMap<ClusterName, Arc<ClusterMonitor>>>);
+
+/// While a request holds it, no reload removes or redirects the cluster.
+pub(crate) type ClusterLease = OwnedRwLockReadGuard<()>;
+
+impl Registry {
+    pub(crate) fn get(&self, name: &ClusterName) -> Option<Arc<ClusterMonitor>> {
+        self.0.read().get(name).cloned()
+    }
+
+    pub(crate) fn values(&self) -> std::vec::IntoIter<Arc<ClusterMonitor>> {
+        let monitors: Vec<_> = self.0.read().values().cloned().collect();
+        monitors.into_iter()
+    }
+
+    pub(crate) fn insert(&self, monitor: Arc<ClusterMonitor>) {
+        self.0.write().insert(monitor.name().clone(), monitor);
+    }
+
+    /// For a request that may open a change, a plan or a maintenance: from before its checks until the work
+    /// is open. `None` if there is no such cluster, which the request reports itself.
+    ///
+    /// # Errors
+    /// `WrongState` while a reload removes or redirects the cluster.
+    pub(crate) fn lease(&self, name: &ClusterName) -> Result<Option<ClusterLease>> {
+        let Some(monitor) = self.get(name) else {
+            return Ok(None);
+        };
+        match Arc::clone(&monitor.leases).try_read_owned() {
+            Ok(lease) if !monitor.evicted.is_cancelled() => Ok(Some(lease)),
+            _ => Err(ControlError::WrongState {
+                what: "Quorate is reloading the configuration of this cluster".to_owned(),
+                hint: "Nothing was changed. Try again.",
+            }),
+        }
+    }
+}
+
+impl ClusterMonitor {
+    /// Refuses new leases until the result is dropped; `None` if a request has one.
+    pub(crate) fn refuse_leases(&self) -> Option<OwnedRwLockWriteGuard<()>> {
+        Arc::clone(&self.leases).try_write_owned().ok()
+    }
+}
+
+impl Monitor {
+    pub(crate) fn start_polling(&self, monitor: &Arc<ClusterMonitor>) {
+        let polling = watch::run(self.clone(), Arc::clone(monitor));
+        self.core.loops.spawn(monitor.polling.track_future(polling));
+    }
+
+    /// Returns when the last state of the cluster is saved.
+    pub(crate) async fn stop_polling(&self, monitor: &ClusterMonitor) {
+        monitor.evicted.cancel();
+        monitor.groups.evict_all();
+        monitor.polling.close();
+        monitor.polling.wait().await;
+        self.forget_identity(monitor);
+    }
+
+    /// The store keeps what is known of the cluster, in case it returns.
+    pub(crate) fn remove(&self, name: &ClusterName) {
+        self.clusters.0.write().remove(name);
+        self.events.close(name);
+    }
+
+    /// Gives a cluster other settings. Its polls, its state and its open work continue.
+    pub(crate) fn reconfigure(&self, monitor: &ClusterMonitor, setup: &CheckedSetup) {
+        let before = monitor.registration();
+        monitor.reconfigure(setup);
+        // A name that cannot change the cluster records no identity, so its last one would stay.
+        if setup.registration.read_only && !before.read_only {
+            self.forget_identity(monitor);
+        }
+        if setup.registration.policy.is_none() && before.policy.is_some() {
+            cluster_metrics::clear_policy(monitor.name());
+        }
+    }
+
+    fn forget_identity(&self, monitor: &ClusterMonitor) {
+        for known in self.identities.lock().values_mut() {
+            known.forget(monitor.name());
+        }
+        monitor.state.write().memory.has_other_name = false;
     }
 }

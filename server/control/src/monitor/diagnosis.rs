@@ -6,7 +6,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use quorate_domain::identity::ClusterIdentity;
-use quorate_drivers::{Depth, Diagnosis, Driver};
+use quorate_driver_api::{Depth, Diagnosis, Driver};
 use quorate_model::{
     ClusterName, ClusterView, Issue, IssueCode, Member, MemberView, Membership, NodeReport, Note,
     Observation, Severity,
@@ -51,7 +51,10 @@ pub struct ClusterDiagnosis {
 /// Tests the seeds and watches each cluster for some seconds, starting from the state that the server
 /// has saved in `data_dir`, if there is one. Changes nothing.
 pub async fn diagnose(setups: &[ClusterSetup], data_dir: &Path) -> Diagnoses {
-    let names: Vec<_> = setups.iter().map(|it| &it.registration.name).collect();
+    let names: Vec<_> = setups
+        .iter()
+        .map(|setup| &setup.registration.name)
+        .collect();
     let (states, saved_state_error) = match read_states(data_dir, &names).await {
         Ok(states) => (states, None),
         Err(error) => (Vec::new(), Some(error)),
@@ -86,29 +89,33 @@ pub async fn saved_name_of(
 /// Watches a cluster, and then one of its groups, as [`diagnose`] does. Without a saved state, `members` are
 /// the last known ones: nodes without a leader may report none.
 pub(crate) async fn watch_without_server(
-    (setup, data_dir): (&ClusterSetup, &Path),
+    setup: &ClusterSetup,
+    data_dir: &Path,
     group: Option<&str>,
     members: &[Member],
 ) -> (ClusterMonitor, Option<ClusterMonitor>) {
     let states = read_states(data_dir, &[&setup.registration.name]).await;
     let mut saved = states
         .ok()
-        .and_then(|it| it.into_iter().next())
+        .and_then(|states| states.into_iter().next())
         .unwrap_or_default();
     if saved.membership.is_none() && !members.is_empty() && setup.driver.groups().is_none() {
         saved.membership = Some(Membership::simple(members.to_vec()));
     }
     // The seeds may name only lost machines.
-    let addresses = members.iter().filter_map(|it| it.api_address.as_deref());
-    let addresses: Vec<_> = addresses.filter_map(|it| it.parse().ok()).collect();
-    setup.driver.set_fallback_addresses(&addresses);
-    let (registration, client) = (
-        setup.registration.clone(),
-        ClusterClient::new(Arc::clone(&setup.driver)),
-    );
+    let addresses: Vec<_> = members
+        .iter()
+        .filter_map(|member| member.api_address.as_deref())
+        .filter_map(|address| address.parse().ok())
+        .collect();
+
+    let registration = setup.registration.clone();
+    let client = ClusterClient::new(Arc::clone(&setup.driver)).with_seeds(setup.seeds.clone());
     let program = ClusterMonitor::new(registration, client, Vec::new(), setup.polling, saved);
+    program.fall_back_to(addresses);
     watch(&program, setup.driver.as_ref(), |_, _| false).await;
-    let Some((group, driver)) = group.and_then(|it| Some((it, setup.driver.group(it)?))) else {
+    let Some((group, driver)) = group.and_then(|group| Some((group, setup.driver.group(group)?)))
+    else {
         return (program, None);
     };
     let monitor =
@@ -119,12 +126,12 @@ pub(crate) async fn watch_without_server(
 
 async fn diagnose_cluster(setup: &ClusterSetup, saved: SavedClusterState) -> ClusterDiagnosis {
     let has_saved_addresses = saved.addresses.is_some();
-    let client = ClusterClient::new(Arc::clone(&setup.driver));
+    let client = ClusterClient::new(Arc::clone(&setup.driver)).with_seeds(setup.seeds.clone());
     let registration = setup.registration.clone();
     let monitor = ClusterMonitor::new(registration, client, Vec::new(), setup.polling, saved);
     // The driver's tests poll too, and it would adopt the ID of whichever cluster responds.
-    monitor.recall_history();
-    let mut lines = setup.driver.diagnose().await;
+    let context = monitor.take_poll_context();
+    let mut lines = setup.driver.diagnose(&context).await;
     let has_good_seed = lines.iter().any(|line| line.ok && line.seed.is_some());
     let have_seeds_failed = !has_good_seed && lines.iter().any(|line| !line.ok);
     let reaches_nothing = |observation: &Observation| {
@@ -173,13 +180,13 @@ async fn watch(
         } else {
             Depth::Evidence
         };
-        monitor.recall_history();
-        let observation = driver.poll(depth, POLL_TIMEOUT).await;
+        let context = monitor.take_poll_context();
+        let observation = driver.poll(depth, &context, POLL_TIMEOUT).await;
         polls += 1;
         let is_discovering = first_judged.is_none() && began < discovery_ends;
         if let Some((observation, view)) = monitor.judge_without_saving(observation, is_discovering)
         {
-            let is_undecided = monitor.state.read().memory.history.suspected.is_some();
+            let is_undecided = monitor.state.read().memory.lineage.suspected.is_some();
             let time = if is_undecided {
                 LONGEST_WATCH_TIME
             } else {
@@ -204,7 +211,7 @@ fn has_issue(line: &Diagnosis, observation: &Observation) -> bool {
     let has_failed = observation.nodes.iter().any(|node| {
         node.asked.as_ref() == Some(seed)
             && !node.answered()
-            && membership.is_none_or(|it| it.member(&node.id).is_some())
+            && membership.is_none_or(|membership| membership.member(&node.id).is_some())
     });
     has_failed
         || observation.notes.iter().any(|note| match note {
@@ -224,13 +231,13 @@ fn member_line(member: &MemberView) -> Diagnosis {
     }
 }
 
-/// Problems with the same code and the same remedy are one line, however many seeds have them.
+/// Issues with the same code and the same remedy are one line, however many seeds have them.
 fn merge_causes(lines: Vec<Diagnosis>) -> Vec<Diagnosis> {
     let mut merged: Vec<Diagnosis> = Vec::new();
     for line in lines {
         let same = merged
             .iter_mut()
-            .find(|it| !it.ok && it.code == line.code && it.hint == line.hint);
+            .find(|earlier| !earlier.ok && earlier.code == line.code && earlier.hint == line.hint);
         match same {
             Some(first) => first.text = format!("{} {}", first.text, line.text),
             None => merged.push(line),

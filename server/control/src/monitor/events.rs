@@ -18,12 +18,10 @@ use quorate_limits::ACTIVITY_EVENTS;
 use quorate_model::{ActivityQuery, ClusterName, Event, EventContext, EventKind, Timestamp};
 use tokio::sync::{mpsc, oneshot};
 
-use super::{ClusterMonitor, groups::split_group, store::EventTable};
+use super::{ClusterMonitor, split_group, store::EventTable};
 use crate::{Page, Result};
 
 mod groups;
-
-pub(crate) use groups::LeaderAndTerm;
 
 /// Events per cluster in memory.
 const IN_MEMORY: usize = 200;
@@ -152,11 +150,13 @@ impl EventLog {
     ) {
         let membership = monitor.membership();
         let plan = monitor.state.read().work.plan.clone();
-        let plan = plan.filter(|it| it.state.is_active()).map(|it| it.id);
+        let plan = plan
+            .filter(|plan| plan.state.is_active())
+            .map(|plan| plan.id);
         self.add_in_context(key, at, happened, |what| {
             let member = what.member().and_then(|id| membership.as_ref()?.member(id));
             EventContext {
-                member_name: member.map(|it| it.label().to_owned()),
+                member_name: member.map(|member| member.label().to_owned()),
                 plan: plan.clone().filter(|_| what.is_usual_in_plan()),
             }
         });
@@ -188,16 +188,17 @@ impl EventLog {
         self.waiting.fetch_add(count, Ordering::Relaxed);
         if self.to_store.try_send(StoreMessage::Add(events)).is_err() {
             tracing::warn!("events are lost: the store is too slow");
-            self.count_written(count, false);
+            self.count_lost(count);
         }
     }
 
-    /// Counts events that left the queue.
-    fn count_written(&self, count: u64, kept: bool) {
+    fn count_written(&self, count: u64) {
         self.waiting.fetch_sub(count, Ordering::Relaxed);
-        if !kept {
-            self.lost.fetch_add(count, Ordering::Relaxed);
-        }
+    }
+
+    fn count_lost(&self, count: u64) {
+        self.waiting.fetch_sub(count, Ordering::Relaxed);
+        self.lost.fetch_add(count, Ordering::Relaxed);
     }
 
     /// Waits until the queued events are stored, but not longer than `timeout`. Returns the number of
@@ -295,11 +296,12 @@ pub(crate) async fn write_queued(log: Weak<EventLog>, audit_log: Log, mut waitin
         if added.is_err() && log.table.0.wait_out_loss().await {
             added = log.table.insert(&events).await;
         }
-        log.count_written(event_count(&events), added.is_ok());
         if let Err(error) = added {
+            log.count_lost(event_count(&events));
             tracing::warn!(%error, "cannot store events");
             continue;
         }
+        log.count_written(event_count(&events));
         if audit_log.deletion_permit().await.is_none() {
             continue;
         }
@@ -322,7 +324,7 @@ async fn prune(
         let kept = if is_group(&event.cluster) {
             RETAINED_PER_GROUP
         } else {
-            let share = ACTIVITY_EVENTS.share.map(|it| it.most);
+            let share = ACTIVITY_EVENTS.share.map(|share| share.most);
             u32::try_from(share.unwrap_or(ACTIVITY_EVENTS.most)).unwrap_or(u32::MAX)
         };
         table.prune(&event.cluster, kept).await?;

@@ -2,145 +2,24 @@
 //! has its own monitor only while someone views it; otherwise its hosts report on it in bulk.
 
 use std::{
-    collections::BTreeMap,
     sync::{Arc, PoisonError, RwLock},
     time::Duration,
 };
 
-use parking_lot::Mutex;
 use quorate_audit_log::MAX_PAGE_SIZE;
 use quorate_domain::groups::GroupTable;
-use quorate_model::{
-    Action, Class, ClusterName, ClusterView, GroupRow, OpenPlan, Timestamp, capability,
-};
+use quorate_model::{Action, Class, ClusterName, ClusterView, GroupRow, Timestamp, capability};
 
 use super::{
     ClusterMonitor, POLL_WAIT,
     cluster_client::ClusterClient,
-    watch::{self, MAX_POLL_AGE_MS, POLL_TIMEOUT},
+    split_group,
+    watch::{self, GroupMonitors, MAX_POLL_AGE_MS, NeededBy, POLL_TIMEOUT},
 };
 use crate::{ControlError, Monitor, Operator, Page, Result};
 
-mod bulk_events;
-
-pub(crate) use bulk_events::record_bulk_events;
-
 /// How often a group's monitor checks whether anyone still views the group.
 const USE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
-/// Maximum number of monitored groups per program. Another one replaces the group that nobody has
-/// viewed for the longest time.
-const MAX_MONITORED: usize = 64;
-
-/// The monitored groups of one program.
-#[derive(Default)]
-pub(crate) struct Groups {
-    pub(super) monitors: Mutex<BTreeMap<String, Arc<ClusterMonitor>>>,
-    /// The open plans of single groups, monitored or not.
-    pub(super) plans: Mutex<BTreeMap<String, OpenPlan>>,
-}
-
-/// Who needs the monitor of a group.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Requester {
-    /// Users can be asked to try again later.
-    User,
-    /// Quorate itself, which must observe the outcome of a change.
-    System,
-}
-
-impl Groups {
-    /// The group's monitor, created by `begin` if there is none. `on_evict` is called with the monitor
-    /// that has to make room.
-    fn monitor(
-        &self,
-        group: &str,
-        requester: Requester,
-        on_evict: impl FnOnce(&str, &ClusterMonitor),
-        begin: impl FnOnce() -> Option<Arc<ClusterMonitor>>,
-    ) -> Result<Arc<ClusterMonitor>> {
-        let mut monitors = self.monitors.lock();
-        if let Some(known) = monitors.get(group) {
-            // Under the lock, so that the monitor does not end at this moment.
-            known.mark_viewed();
-            return Ok(Arc::clone(known));
-        }
-        let room = monitors.len() < MAX_MONITORED || evict_idle(&mut monitors, on_evict);
-        if !room && requester == Requester::User {
-            return Err(ControlError::TooManyWatched {
-                limit: MAX_MONITORED,
-            });
-        }
-        let new = begin().ok_or_else(|| ControlError::not_found("group", group))?;
-        new.mark_viewed();
-        monitors.insert(group.to_owned(), Arc::clone(&new));
-        Ok(new)
-    }
-
-    /// Removes a group's monitor if nobody needs it, and calls `on_evict`. Returns whether it is
-    /// removed; another monitor of the same group may have replaced it.
-    fn remove_unused(
-        &self,
-        group: &str,
-        monitor: &Arc<ClusterMonitor>,
-        on_evict: impl FnOnce(&str, &ClusterMonitor),
-    ) -> bool {
-        let mut monitors = self.monitors.lock();
-        let is_current = monitors
-            .get(group)
-            .is_some_and(|it| Arc::ptr_eq(it, monitor));
-        if is_current && monitor.is_in_use() {
-            return false;
-        }
-        if is_current {
-            monitors.remove(group);
-            on_evict(group, monitor);
-        }
-        true
-    }
-
-    /// Ends all monitors, which know the groups of a former cluster.
-    pub(crate) fn evict_all(&self) {
-        for monitor in std::mem::take(&mut *self.monitors.lock()).into_values() {
-            monitor.evicted.cancel();
-        }
-    }
-
-    fn has(&self, group: &str) -> bool {
-        self.monitors.lock().contains_key(group)
-    }
-}
-
-/// Removes the monitor that has not been viewed for the longest time, among those that no stream
-/// follows and no caller uses. Returns whether there was one.
-fn evict_idle(
-    monitors: &mut BTreeMap<String, Arc<ClusterMonitor>>,
-    on_evict: impl FnOnce(&str, &ClusterMonitor),
-) -> bool {
-    // The map and the poll loop; any other reference belongs to a caller that is about to use it.
-    const OWN_REFERENCES: usize = 2;
-    let idle = monitors.iter().filter_map(|(group, it)| {
-        let since = it
-            .idle_since()
-            .filter(|_| Arc::strong_count(it) <= OWN_REFERENCES)?;
-        Some((since, group.clone()))
-    });
-    let Some((_, group)) = idle.min() else {
-        return false;
-    };
-    if let Some(out) = monitors.remove(&group) {
-        on_evict(&group, &out);
-        out.evicted.cancel();
-    }
-    true
-}
-
-/// Splits `cluster/group`; names of clusters contain no slash.
-pub(crate) fn split_group(name: &str) -> (&str, Option<&str>) {
-    match name.split_once('/') {
-        Some((cluster, group)) => (cluster, Some(group)),
-        None => (name, None),
-    }
-}
 
 impl Monitor {
     /// Whether a cluster is a multi-group program, as far as known.
@@ -172,10 +51,10 @@ impl Monitor {
         {
             monitor.refresh(POLL_TIMEOUT).await;
         }
-        let fleet = fleet(&monitor)?;
-        let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
+        let groups = group_table(&monitor)?;
+        let groups = groups.read().unwrap_or_else(PoisonError::into_inner);
         let page_size = usize::try_from(limit.clamp(1, MAX_PAGE_SIZE)).unwrap_or(usize::MAX);
-        let (items, next) = fleet.page(class, q, after, page_size, self.core.now());
+        let (items, next) = groups.page(class, q, after, page_size, self.core.now());
         Ok(Page { items, next })
     }
 
@@ -209,7 +88,7 @@ impl Monitor {
         if !self.knows_group(&program, group)? {
             return Err(ControlError::not_found("group", group));
         }
-        self.monitor_group(&program, group, Requester::User)
+        self.monitor_group(&program, group, NeededBy::User)
     }
 
     /// Whether a host has reported this group.
@@ -217,9 +96,9 @@ impl Monitor {
     /// # Errors
     /// `NotFound` for a single-group cluster.
     pub(crate) fn knows_group(&self, program: &ClusterMonitor, group: &str) -> Result<bool> {
-        let fleet = fleet(program)?;
-        let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
-        Ok(fleet.row(group).is_some())
+        let groups = group_table(program)?;
+        let groups = groups.read().unwrap_or_else(PoisonError::into_inner);
+        Ok(groups.row(group).is_some())
     }
 
     /// The target of a change: the cluster, or one group of a multi-group program.
@@ -251,7 +130,8 @@ impl Monitor {
     pub(crate) async fn target_of(
         &self,
         operator: &Operator,
-        (cluster, group): (&str, Option<&str>),
+        cluster: &str,
+        group: Option<&str>,
         action: &Action,
     ) -> Result<Arc<ClusterMonitor>> {
         let program = self.visible(operator, cluster)?;
@@ -297,7 +177,7 @@ impl Monitor {
         let program = self.clusters.get(cluster)?;
         match group {
             None => Some(program),
-            Some(group) => self.monitor_group(&program, group, Requester::System).ok(),
+            Some(group) => self.monitor_group(&program, group, NeededBy::System).ok(),
         }
     }
 
@@ -310,7 +190,7 @@ impl Monitor {
         let program = self.visible(operator, cluster)?;
         match group {
             None => Ok(program),
-            Some(group) => self.monitor_group(&program, group, Requester::User),
+            Some(group) => self.monitor_group(&program, group, NeededBy::User),
         }
     }
 
@@ -318,12 +198,13 @@ impl Monitor {
         &self,
         program: &Arc<ClusterMonitor>,
         group: &str,
-        requester: Requester,
+        needed_by: NeededBy,
     ) -> Result<Arc<ClusterMonitor>> {
         let now = self.core.now();
-        let on_evict =
-            |group: &str, monitor: &ClusterMonitor| Groups::hand_back(program, group, monitor, now);
-        program.groups.monitor(group, requester, on_evict, || {
+        let on_evict = |group: &str, monitor: &ClusterMonitor| {
+            GroupMonitors::hand_back(program, group, monitor, now)
+        };
+        program.groups.monitor(group, needed_by, on_evict, || {
             let driver = program.client.group(group)?;
             let monitor = Arc::new(ClusterMonitor::of_group(
                 program,
@@ -335,12 +216,65 @@ impl Monitor {
             Some(monitor)
         })
     }
+
+    /// Passes the former voters of a recovered group to its program, which is polled even while nobody views
+    /// the group.
+    pub(crate) fn pass_former_voters_to_program(&self, monitor: &ClusterMonitor) {
+        let recovery = monitor.state.read().memory.lineage.recovery.clone();
+        if monitor.group.is_some()
+            && let Some(recovery) = recovery
+            && let Some(program) = self.clusters.get(monitor.name())
+        {
+            program
+                .state
+                .write()
+                .memory
+                .lineage
+                .add_former_voters(&recovery.former_voters, recovery.at);
+            program.save_lineage();
+        }
+    }
+
+    /// A group that was not monitored during a recovery of its program does not know its former voters. It
+    /// takes over those that run with an old replica of it, and are not among its members.
+    pub(crate) fn take_former_voters_from_program(&self, monitor: &ClusterMonitor) {
+        let Some(group) = &monitor.group else {
+            return;
+        };
+        let Some(program) = self.clusters.get(monitor.name()) else {
+            return;
+        };
+        let lineage = program.state.read().memory.lineage.clone();
+        if let Some(recovery) = &lineage.recovery
+            && let Some(membership) = monitor.membership()
+            && let Some(table) = program.client.groups()
+        {
+            let addresses = lineage.former_addresses();
+            let mut voters = recovery.former_voters.clone();
+            let table = table.read().unwrap_or_else(PoisonError::into_inner);
+            voters.retain(|voter| {
+                membership.member(&voter.id).is_none()
+                    && voter
+                        .api_address
+                        .as_deref()
+                        .is_some_and(|address| table.has_old_replica(group, address, &addresses))
+            });
+            drop(table);
+            monitor
+                .state
+                .write()
+                .memory
+                .lineage
+                .add_former_voters(&voters, recovery.at);
+        }
+    }
 }
 
 /// Monitors one group until nobody views it any longer. Its timeline continues from the state that
 /// was saved when the group was last monitored.
 async fn run(service: Monitor, program: Arc<ClusterMonitor>, monitor: Arc<ClusterMonitor>) {
-    let (key, group) = (monitor.key(), monitor.group.as_deref().unwrap_or_default());
+    let key = monitor.key();
+    let group = monitor.group.as_deref().unwrap_or_default();
     let opened = async {
         monitor.load_saved_state(&service.cluster_table).await?;
         service.events.open(&key).await
@@ -359,7 +293,7 @@ async fn run(service: Monitor, program: Arc<ClusterMonitor>, monitor: Arc<Cluste
             }
             share_host_addresses(&program, &monitor);
             let on_evict = |group: &str, monitor: &ClusterMonitor| {
-                Groups::hand_back(&program, group, monitor, service.core.now());
+                GroupMonitors::hand_back(&program, group, monitor, service.core.now());
             };
             if program.groups.remove_unused(group, &monitor, on_evict) {
                 return;
@@ -374,16 +308,19 @@ async fn run(service: Monitor, program: Arc<ClusterMonitor>, monitor: Arc<Cluste
 
 /// A group may be monitored before the program's hosts are found: this adds their addresses later.
 fn share_host_addresses(program: &ClusterMonitor, monitor: &ClusterMonitor) {
-    let Some(fleet) = program.client.groups() else {
+    let Some(groups) = program.client.groups() else {
         return;
     };
-    let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
-    let hosts = fleet.hosts().filter(|host| host.answers());
-    let places: Vec<url::Url> = hosts.filter_map(|host| host.address.parse().ok()).collect();
-    monitor.client.set_fallback_addresses(&places);
+    let groups = groups.read().unwrap_or_else(PoisonError::into_inner);
+    let addresses: Vec<url::Url> = groups
+        .hosts()
+        .filter(|host| host.answers())
+        .filter_map(|host| host.address.parse().ok())
+        .collect();
+    monitor.fall_back_to(addresses);
 }
 
-fn fleet(monitor: &ClusterMonitor) -> Result<Arc<RwLock<GroupTable>>> {
+fn group_table(monitor: &ClusterMonitor) -> Result<Arc<RwLock<GroupTable>>> {
     monitor
         .client
         .groups()
@@ -397,16 +334,16 @@ impl ClusterMonitor {
         let reported = state
             .observation
             .as_ref()
-            .map(|it| it.capabilities.as_slice());
+            .map(|poll| poll.capabilities.as_slice());
         capability::keeps_snapshots(self.registration().kind, reported.unwrap_or_default())
     }
 
     /// Adds what the groups contribute to a program's view.
     pub(crate) fn with_groups(&self, mut view: ClusterView, now: Timestamp) -> ClusterView {
         view.group.clone_from(&self.group);
-        if let Some(fleet) = self.client.groups() {
-            let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
-            quorate_domain::groups::with_groups(&mut view, &fleet, now);
+        if let Some(groups) = self.client.groups() {
+            let groups = groups.read().unwrap_or_else(PoisonError::into_inner);
+            quorate_domain::groups::with_groups(&mut view, &groups, now);
             if let Some(policy) = &self.registration().policy {
                 quorate_domain::policy::add_conflict_of_program(&mut view, policy);
             }
@@ -414,6 +351,3 @@ impl ClusterMonitor {
         view
     }
 }
-
-#[cfg(test)]
-mod tests;

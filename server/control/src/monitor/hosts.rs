@@ -2,14 +2,15 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, SocketAddr},
+    net::IpAddr,
+    sync::Arc,
     time::Duration,
 };
 
 use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
 use quorate_domain::hosts::{ClusterPlacements, HostMap, Placement};
-use quorate_drivers::discovery::addresses_of;
+use quorate_driver_api::NameResolver;
 use quorate_model::{ClusterName, HostAliases, normalize_host};
 use tokio::time::{Instant, timeout};
 
@@ -20,12 +21,13 @@ use crate::Monitor;
 const FRESH: Duration = Duration::from_secs(5);
 const RECENT: Duration = Duration::from_secs(300);
 const CHECK_EVERY: Duration = Duration::from_secs(10);
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 const LOOKUPS_WITHIN: Duration = Duration::from_secs(3);
 const LOOKUPS_AT_ONCE: usize = 32;
 
 /// The last answers of DNS. A failed lookup keeps the answer before it, so that it splits no host.
 pub(crate) struct HostAddresses {
-    resolver: Option<SocketAddr>,
+    resolver: Option<Arc<dyn NameResolver>>,
     lookups: Mutex<BTreeMap<String, Lookup>>,
 }
 
@@ -37,7 +39,7 @@ struct Lookup {
 }
 
 impl HostAddresses {
-    pub(crate) fn new(resolver: Option<SocketAddr>) -> Self {
+    pub(crate) fn new(resolver: Option<Arc<dyn NameResolver>>) -> Self {
         Self {
             resolver,
             lookups: Mutex::default(),
@@ -62,9 +64,22 @@ impl HostAddresses {
         let _earlier_answers_stay = timeout(LOOKUPS_WITHIN, all).await;
     }
 
+    /// Empty if the lookup fails.
+    async fn addresses_of(&self, name: &str) -> Vec<IpAddr> {
+        if let Some(resolver) = &self.resolver {
+            return resolver.addresses_of(name).await;
+        }
+        match tokio::net::lookup_host((name, 0)).await {
+            Ok(found) => found.map(|address| address.ip()).collect(),
+            Err(_) => Vec::new(),
+        }
+    }
+
     async fn look_up(&self, name: String) {
         self.lookups.lock().entry(name.clone()).or_default().began = Some(Instant::now());
-        let found = addresses_of(&name, self.resolver).await;
+        let found = timeout(LOOKUP_TIMEOUT, self.addresses_of(&name))
+            .await
+            .unwrap_or_default();
         let mut lookups = self.lookups.lock();
         let lookup = lookups.entry(name).or_default();
         lookup.ended = Some(Instant::now());
@@ -80,14 +95,14 @@ impl Monitor {
         let clusters = self
             .clusters
             .values()
-            .filter(|monitor| includes(monitor.name()));
-        let clusters = clusters.map(|monitor| self.placements(&monitor)).collect();
+            .filter(|monitor| includes(monitor.name()))
+            .map(|monitor| self.placements(&monitor))
+            .collect();
         let resolved = {
             let lookups = self.host_addresses.lookups.lock();
-            let answered = lookups
+            lookups
                 .iter()
-                .filter(|(_, lookup)| !lookup.addresses.is_empty());
-            answered
+                .filter(|(_, lookup)| !lookup.addresses.is_empty())
                 .map(|(name, lookup)| (name.clone(), lookup.addresses.clone()))
                 .collect()
         };
@@ -116,7 +131,7 @@ impl Monitor {
     fn host_names(&self) -> BTreeSet<String> {
         let mut names: BTreeSet<String> = self.host_aliases().hosts().flatten().cloned().collect();
         for monitor in self.clusters.values() {
-            if !monitor.registration().kind.profile().is_simulated {
+            if !monitor.registration().kind.is_simulated() {
                 names.extend(self.placements(&monitor).host_names());
             }
         }
@@ -132,8 +147,9 @@ impl Monitor {
     fn placements(&self, monitor: &ClusterMonitor) -> ClusterPlacements {
         let members = if monitor.client.groups().is_some() {
             let view = monitor.overview(self.core.now());
-            let hosts = view.groups.iter().flat_map(|groups| &groups.hosts);
-            hosts
+            view.groups
+                .iter()
+                .flat_map(|groups| &groups.hosts)
                 .map(|host| Placement::of_host(monitor.name(), host))
                 .collect()
         } else {
@@ -144,8 +160,9 @@ impl Monitor {
                 .as_ref()
                 .and_then(|poll| poll.membership.clone());
             let membership = polled.or_else(|| monitor.membership());
-            let members = membership.iter().flat_map(|membership| &membership.members);
-            members
+            membership
+                .iter()
+                .flat_map(|membership| &membership.members)
                 .map(|member| Placement::of_member(monitor.name(), member))
                 .collect()
         };

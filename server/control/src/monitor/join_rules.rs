@@ -1,17 +1,9 @@
 //! `join_allowed`: the addresses at which new members may run, and how to correct what does not match.
 
-use std::net::IpAddr;
+use std::{collections::BTreeSet, net::IpAddr};
 
 use ipnet::IpNet;
-use quorate_model::{Member, Observation};
-
-mod address;
-mod suggestions;
-
-pub(crate) use address::Address;
-use address::{Port, is_known, split_port, split_scheme, written};
-pub(crate) use suggestions::peer_url_instead;
-pub use suggestions::suggested_join_rules;
+use quorate_model::{Kind, Member, Observation};
 
 /// Quorate reads its configuration once.
 const RELOAD: &str = "Then run `sudo quorate reload`.";
@@ -116,7 +108,8 @@ impl JoinRule {
     /// Why the rule does not allow an address of its own shape, and what to change.
     fn conflict(&self, address: &Address) -> Option<String> {
         let add = format!("add \"{address}\" to `join_allowed`. {RELOAD}");
-        let (scheme, difference) = (self.scheme.as_deref(), self.difference(address));
+        let scheme = self.scheme.as_deref();
+        let difference = self.difference(address);
         let limit = match difference {
             Difference { host: true, .. } => {
                 let host = &address.host;
@@ -164,12 +157,17 @@ impl JoinRule {
         let text = &self.text;
         let (text, is_mistake) = match difference(nearest) {
             Difference { scheme: true, .. } => {
-                let (rule, member) = (&self.scheme, &nearest.scheme);
+                let rule = &self.scheme;
+                let member = &nearest.scheme;
                 let named = |scheme: &Option<String>| {
                     let scheme = scheme.as_ref();
-                    scheme.map_or_else(|| "no scheme".to_owned(), |it| format!("the scheme {it}"))
+                    scheme.map_or_else(
+                        || "no scheme".to_owned(),
+                        |scheme| format!("the scheme {scheme}"),
+                    )
                 };
-                let (rule, member) = (named(rule), named(member));
+                let rule = named(rule);
+                let member = named(member);
                 let text = format!("{text} has {rule}, but the members have {member}.");
                 (text, true)
             }
@@ -284,8 +282,11 @@ pub struct UnusualJoinRule {
 #[must_use]
 pub fn unusual_join_rules(rules: &[String], observation: &Observation) -> Vec<UnusualJoinRule> {
     let members = joining_addresses(observation);
-    let rules = rules.iter().filter_map(|rule| JoinRule::parse(rule));
-    rules.filter_map(|rule| rule.unusual(&members)).collect()
+    rules
+        .iter()
+        .filter_map(|rule| JoinRule::parse(rule))
+        .filter_map(|rule| rule.unusual(&members))
+        .collect()
 }
 
 /// The addresses under which the present members would be added.
@@ -303,7 +304,7 @@ fn joining_addresses(observation: &Observation) -> Vec<Address> {
         .flat_map(|membership| &membership.members);
     let rules = observation.kind.membership_rules();
     let texts = members.filter_map(|member| {
-        if rules.adds_by_api_address {
+        if rules.join.uses_api_address() {
             member
                 .api_address
                 .clone()
@@ -314,8 +315,199 @@ fn joining_addresses(observation: &Observation) -> Vec<Address> {
     });
     // A member of etcd may have several.
     let texts: Vec<String> = texts.collect();
-    let texts = texts.iter().flat_map(|text| text.split(','));
-    texts.filter_map(Address::parse).collect()
+    texts
+        .iter()
+        .flat_map(|text| text.split(','))
+        .filter_map(Address::parse)
+        .collect()
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Port {
+    Any,
+    Written(u16),
+    /// That of the scheme, where none is written.
+    Default(u16),
+    None,
+}
+
+/// A parsed address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Address {
+    scheme: Option<String>,
+    host: String,
+    port: Port,
+}
+
+impl Port {
+    fn of(written: Option<u16>, scheme: Option<&str>) -> Self {
+        match (written, scheme) {
+            (Some(port), _) => Self::Written(port),
+            (None, Some("https")) => Self::Default(443),
+            (None, Some("http")) => Self::Default(80),
+            (None, _) => Self::None,
+        }
+    }
+
+    const fn number(self) -> Option<u16> {
+        match self {
+            Self::Written(port) | Self::Default(port) => Some(port),
+            Self::Any | Self::None => None,
+        }
+    }
+
+    fn allows(self, other: Self) -> bool {
+        self == Self::Any || self.number() == other.number()
+    }
+}
+
+impl Address {
+    /// `https://10.0.0.4:8200`, `10.0.0.4:8201`, `[fd00::4]:8201`, `host:8200`. `None` for anything
+    /// with a user, path or query, and for invalid addresses.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let lower = text.trim().to_ascii_lowercase();
+        let (scheme, rest) = split_scheme(&lower);
+        let rest = rest.strip_suffix('/').unwrap_or(rest);
+        let (host, port) = split_port(rest)?;
+        let plain = |character: char| {
+            character.is_ascii_alphanumeric() || matches!(character, '.' | '-' | '_' | ':')
+        };
+        let is_valid = is_known(scheme.as_deref()) && !host.is_empty() && host.chars().all(plain);
+        is_valid.then(|| Self {
+            port: Port::of(port, scheme.as_deref()),
+            host: host.to_owned(),
+            scheme,
+        })
+    }
+
+    /// The address with a scheme and a port where the rule has them.
+    fn shaped_like(&self, rule: &JoinRule) -> Self {
+        let scheme = match (&self.scheme, &rule.scheme) {
+            (Some(scheme), Some(_)) => Some(scheme.clone()),
+            (_, of_rule) => of_rule.clone(),
+        };
+        let port = match (self.port, rule.port) {
+            (Port::Written(port), _) | (_, Port::Written(port)) => Some(port),
+            _ => None,
+        };
+        Self {
+            port: Port::of(port, scheme.as_deref()),
+            host: self.host.clone(),
+            scheme,
+        }
+    }
+}
+
+impl std::fmt::Display for Address {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(&written(self.scheme.as_deref(), &self.host, self.port))
+    }
+}
+
+fn written(scheme: Option<&str>, host: &str, port: Port) -> String {
+    let scheme = match scheme {
+        None => String::new(),
+        Some("tls") => "tls:".to_owned(),
+        Some(scheme) => format!("{scheme}://"),
+    };
+    let host = if host.contains(':') {
+        format!("[{host}]")
+    } else {
+        host.to_owned()
+    };
+    match port {
+        Port::Any => format!("{scheme}{host}:*"),
+        Port::Written(port) => format!("{scheme}{host}:{port}"),
+        Port::Default(_) | Port::None => format!("{scheme}{host}"),
+    }
+}
+
+fn is_known(scheme: Option<&str>) -> bool {
+    matches!(scheme, None | Some("http" | "https" | "tls"))
+}
+
+/// `https://…`, and `tls:host:port` as OpenZiti writes its control addresses.
+fn split_scheme(text: &str) -> (Option<String>, &str) {
+    if let Some((scheme, rest)) = text.split_once("://") {
+        return (Some(scheme.to_ascii_lowercase()), rest);
+    }
+    match text.split_once(':') {
+        Some((scheme, rest)) if scheme.eq_ignore_ascii_case("tls") && rest.contains(':') => {
+            (Some("tls".to_owned()), rest)
+        }
+        _ => (None, text),
+    }
+}
+
+/// Host (without brackets) and port of `host:port`, `[v6]:port`, `host`, `v6`.
+fn split_port(text: &str) -> Option<(&str, Option<u16>)> {
+    if let Some(rest) = text.strip_prefix('[') {
+        let (host, after) = rest.split_once(']')?;
+        return match after {
+            "" => Some((host, None)),
+            _ => Some((host, Some(after.strip_prefix(':')?.parse().ok()?))),
+        };
+    }
+    match text.rsplit_once(':') {
+        Some((host, _)) if host.contains(':') => Some((text, None)),
+        Some((host, port)) => Some((host, Some(port.parse().ok()?))),
+        None => Some((text, None)),
+    }
+}
+
+/// Entries of `join_allowed` for the networks or domains of the members.
+#[must_use]
+pub fn suggested_join_rules(observation: &Observation) -> Vec<String> {
+    let members = joining_addresses(observation);
+    let rule = |member: &Address| {
+        let is_common = members.iter().all(|other| other.port == member.port);
+        let port = if is_common { member.port } else { Port::Any };
+        let wide =
+            neighbors(&member.host).map(|hosts| written(member.scheme.as_deref(), &hosts, port));
+        let wide = wide.filter(|rule| is_join_rule(rule));
+        wide.unwrap_or_else(|| member.to_string())
+    };
+    let rules: BTreeSet<String> = members.iter().map(rule).collect();
+    rules.into_iter().collect()
+}
+
+/// The usual subnet of an IP address, or the domain of a name.
+fn neighbors(host: &str) -> Option<String> {
+    let Ok(address) = host.parse::<IpAddr>() else {
+        return Some(format!("*.{}", host.split_once('.')?.1));
+    };
+    let prefix = if address.is_ipv4() { 24 } else { 64 };
+    Some(IpNet::new(address, prefix).ok()?.trunc().to_string())
+}
+
+/// The correction of an address that has the members' API port, where their Raft address is needed.
+pub(crate) fn peer_url_instead(text: &str, kind: Kind, members: &[Member]) -> Option<String> {
+    let address = Address::parse(text)?;
+    let port = address.port.number()?;
+    // A member of etcd may have several.
+    let parse =
+        |text: &str| -> Vec<Address> { text.split(',').filter_map(Address::parse).collect() };
+    let peers: Vec<Address> = members
+        .iter()
+        .flat_map(|member| parse(&member.address))
+        .collect();
+    let apis: Vec<Address> = members
+        .iter()
+        .filter_map(|member| member.api_address.as_deref())
+        .flat_map(parse)
+        .collect();
+    let has_port = |all: &[Address]| {
+        all.iter()
+            .any(|address| address.port.number() == Some(port))
+    };
+    if kind.membership_rules().join.uses_api_address() || !has_port(&apis) || has_port(&peers) {
+        return None;
+    }
+    let peer = peers.first()?;
+    let example = written(peer.scheme.as_deref(), &address.host, peer.port);
+    Some(format!(
+        "Port {port} is the members' API port. Give the peer URL, which Raft uses, for example {example}."
+    ))
 }
 
 #[cfg(test)]

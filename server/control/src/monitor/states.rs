@@ -7,12 +7,12 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_audit_log::DeletionPermit;
-use quorate_database::{query, query_as, signed};
+use quorate_database::{TextList, query, query_as, signed};
 use quorate_domain::activity::{RETENTION_MS, add_sample, tolerance_history};
 use quorate_model::{ClusterName, LaneState, StateSample, Timestamp};
 
 use super::events::is_group;
-use crate::{ControlError, Database, Json, Result, base::list::List, milliseconds};
+use crate::{ControlError, Database, Result, base::list::List, milliseconds};
 
 const DAY_MS: u64 = 24 * 3_600_000;
 /// Samples that wait for a store that fails. The oldest are dropped.
@@ -29,8 +29,29 @@ pub(super) const STATES: List = List {
     doing: READING,
 };
 
-/// When Quorate was last known to run, and whether it stopped in order then.
-pub(super) type Heartbeat = (Timestamp, bool);
+/// When Quorate was last known to run.
+#[derive(Clone, Copy)]
+pub(super) struct Heartbeat {
+    pub(super) at: Timestamp,
+    /// Whether it stopped in order then.
+    pub(super) has_stopped: bool,
+}
+
+impl Heartbeat {
+    pub(super) const fn running(at: Timestamp) -> Self {
+        Self {
+            at,
+            has_stopped: false,
+        }
+    }
+}
+
+/// When [`StateLog::save`] writes.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum SaveWhen {
+    Always,
+    Changed,
+}
 
 pub(crate) struct StateLog {
     pub(super) database: Database,
@@ -122,16 +143,19 @@ impl StateLog {
     /// Begins a gap for each cluster that has no later state.
     pub(super) fn close_all(&self, at: Timestamp) {
         let mut recent = self.recent.lock();
-        let days = recent.days.iter();
-        let open = days.filter(|(_, day)| day.last().is_some_and(|it| it.at <= at));
-        let open: Vec<ClusterName> = open.map(|(key, _)| key.clone()).collect();
+        let open: Vec<ClusterName> = recent
+            .days
+            .iter()
+            .filter(|(_, day)| day.last().is_some_and(|sample| sample.at <= at))
+            .map(|(key, _)| key.clone())
+            .collect();
         for key in &open {
             recent.add(key, StateSample::gap(at));
         }
     }
 
-    /// Writes the new samples with the heartbeat. Without any, it writes only if `is_due`.
-    pub(super) async fn save(&self, heartbeat: Heartbeat, is_due: bool) -> Result<()> {
+    /// Writes the new samples with the heartbeat.
+    pub(super) async fn save(&self, heartbeat: Heartbeat, when: SaveWhen) -> Result<()> {
         let _in_order = self.saving.lock().await;
         // They stay until they are written, because the caller may be cancelled.
         let unsaved = {
@@ -141,7 +165,7 @@ impl StateLog {
             recent.unsaved.clone()
         };
         // The last space of a full disk is for more important rows.
-        if (unsaved.is_empty() && !is_due) || self.database.reserve.is_in_use() {
+        if (unsaved.is_empty() && when == SaveWhen::Changed) || self.database.reserve.is_in_use() {
             return Ok(());
         }
         let written = self.write(&unsaved, heartbeat).await;
@@ -153,7 +177,7 @@ impl StateLog {
     async fn write(
         &self,
         samples: &[(ClusterName, StateSample)],
-        (at, has_stopped): Heartbeat,
+        heartbeat: Heartbeat,
     ) -> sqlx::Result<()> {
         let mut transaction = self.database.begin().await?;
         for (cluster, sample) in samples {
@@ -176,13 +200,15 @@ impl StateLog {
             .await?;
         }
         // A poll may have ended after the caller read the clock.
-        let at = samples.iter().fold(at, |at, (_, it)| at.max(it.at));
+        let at = samples
+            .iter()
+            .fold(heartbeat.at, |at, (_, sample)| at.max(sample.at));
         query(
             "INSERT INTO heartbeat (id, at, has_stopped) VALUES (1, ?, ?)
              ON CONFLICT (id) DO UPDATE SET at = excluded.at, has_stopped = excluded.has_stopped",
         )
         .bind(at.unix_ms())
-        .bind(has_stopped)
+        .bind(heartbeat.has_stopped)
         .execute(&mut *transaction)
         .await?;
         transaction.commit().await
@@ -192,7 +218,10 @@ impl StateLog {
     pub(super) async fn heartbeat(&self) -> Result<Option<Heartbeat>> {
         let row = query_as("SELECT at, has_stopped FROM heartbeat");
         let row: Option<(i64, bool)> = self.database.row(READING, row).await?;
-        Ok(row.map(|(at, has_stopped)| (Timestamp::from_unix_ms(at), has_stopped)))
+        Ok(row.map(|(at, has_stopped)| Heartbeat {
+            at: Timestamp::from_unix_ms(at),
+            has_stopped,
+        }))
     }
 
     /// The saved samples of a period, oldest first, beginning with the one that was current at `from`.
@@ -213,14 +242,16 @@ impl StateLog {
                  WHERE cluster IN (SELECT value FROM json_each(?1)) AND at > ?2 AND at <= ?3
              ) ORDER BY at, id",
         )
-        .bind(Json(clusters))
+        .bind(TextList(clusters))
         .bind(from.unix_ms())
         .bind(to.unix_ms());
         let rows: Vec<(String, i64, String, Option<i64>)> =
             self.database.rows(READING, rows).await?;
         let mut samples: BTreeMap<ClusterName, Vec<StateSample>> = BTreeMap::new();
         for (cluster, at, name, tolerates) in rows {
-            let state = LaneState::ALL.into_iter().find(|it| it.as_str() == name);
+            let state = LaneState::ALL
+                .into_iter()
+                .find(|state| state.as_str() == name);
             samples
                 .entry(ClusterName(cluster))
                 .or_default()

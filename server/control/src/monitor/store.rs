@@ -3,11 +3,13 @@
 use std::path::Path;
 
 use quorate_audit_log::DeletionPermit;
-use quorate_database::{FromRow, Row, query, query_as, query_scalar, signed, unsigned};
+use quorate_database::{
+    FromRow, SqlRow, TextList, query, query_as, query_scalar, signed, unsigned,
+};
 use quorate_domain::activity::RETENTION_MS;
-use quorate_model::{ActivityKind, ActivityQuery, ClusterName, Event, Membership, Timestamp};
+use quorate_model::{ActivityKind, ActivityQuery, ClusterName, Event, Membership};
 
-use super::watch::{PollSummary, SavedAddresses};
+use super::{known_addresses::SavedAddresses, poll_summary::PollSummary};
 use crate::{
     ControlError, Database, Json, Result,
     base::database::{optional_json, read_only_connection},
@@ -25,7 +27,7 @@ pub(crate) struct SavedClusterState {
 }
 
 impl FromRow for SavedClusterState {
-    fn from_row(row: &Row) -> sqlx::Result<Self> {
+    fn from_row(row: &SqlRow) -> sqlx::Result<Self> {
         Ok(Self {
             membership: optional_json(row, "membership")?,
             summary: optional_json(row, "summary")?,
@@ -179,40 +181,17 @@ impl EventTable {
             "SELECT document FROM events WHERE id IN (
                  SELECT id FROM events INDEXED BY events_by_cluster
                  WHERE cluster IN (SELECT value FROM json_each(?1)) AND id < ?2
-                     AND (?3 IS NULL OR at >= ?3)
-                     AND (?4 IS NULL OR at <= ?4)
+                     AND (at >= ?3 OR ?3 IS NULL)
+                     AND (at <= ?4 OR ?4 IS NULL)
                      AND kind IN (SELECT value FROM json_each(?5))
                  ORDER BY id DESC LIMIT ?6
              ) ORDER BY id DESC",
         )
-        .bind(Json(clusters))
+        .bind(TextList(clusters))
         .bind(before.unwrap_or(i64::MAX))
         .bind(query.from.map(|at| at.to_string()))
         .bind(query.to.map(|at| at.to_string()))
-        .bind(Json(kinds))
-        .bind(limit);
-        self.0.documents("reading events", events).await
-    }
-
-    /// Events after the event `after`, between two times (both included), oldest first.
-    pub(crate) async fn between(
-        &self,
-        cluster: &ClusterName,
-        (from, to): (Option<Timestamp>, Option<Timestamp>),
-        after: u64,
-        limit: u32,
-    ) -> Result<Vec<Event>> {
-        // Stored times have a fixed number of digits, so they sort as text.
-        let events = query_as(
-            "SELECT document FROM events WHERE cluster = ?1 AND id > ?2
-                 AND (?3 IS NULL OR at >= ?3)
-                 AND (?4 IS NULL OR at <= ?4)
-             ORDER BY id LIMIT ?5",
-        )
-        .bind(cluster.as_str())
-        .bind(signed(after))
-        .bind(from.map(|at| at.to_string()))
-        .bind(to.map(|at| at.to_string()))
+        .bind(TextList(kinds))
         .bind(limit);
         self.0.documents("reading events", events).await
     }

@@ -9,13 +9,17 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
+use quorate_audit_log::Intent;
 use quorate_domain::{
     health::{ClusterState, Memory},
     view::render,
 };
+use quorate_driver_api::{Applied, Driver, Receipt, SnapshotTarget};
 use quorate_model::{
-    Action, ChangeId, ClusterName, ClusterView, Membership, OpenWork, Registration, Timestamp,
+    Action, ChangeId, ClusterName, ClusterView, Membership, Note, OpenWork, RecoveryOperation,
+    Registration, Step, Timestamp,
 };
+use serde_json::json;
 use tokio::{
     sync::{Notify, watch},
     time::Instant,
@@ -24,36 +28,28 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     cluster_client::ClusterClient,
-    events::LeaderAndTerm,
-    groups::Groups,
     join_rules::JoinRule,
+    known_addresses::KnownAddresses,
+    poll_summary::{LeaderAndTerm, PollSummary},
     store::{ClusterTable, SavedClusterState},
     viewers::{Attention, Viewers},
 };
-use crate::{Current, Result, milliseconds};
+use crate::{Current, Result, auth::Scope, milliseconds};
 
 mod assessment;
-mod history;
-mod known_addresses;
+mod group_monitors;
 mod other_writers;
-mod poll_slots;
-mod poll_summary;
 mod polling;
-mod row;
-mod saved_state;
 mod schedule;
-mod settings;
 mod traffic;
 mod views;
 
-pub(crate) use known_addresses::SavedAddresses;
+pub(crate) use group_monitors::{GroupMonitors, NeededBy};
 pub(crate) use other_writers::Identities;
-pub(crate) use poll_slots::PollSlots;
-pub(crate) use poll_summary::PollSummary;
-pub(crate) use polling::{DISCOVERY, run, run_until};
-use row::CachedRow;
+pub(crate) use polling::{DISCOVERY, PollSlots, run, run_until};
 pub use schedule::PollIntervals;
 pub(crate) use schedule::{Demand, PollResult, PollSchedule};
+use views::CachedRow;
 
 /// Timeout of one poll, status calls included.
 pub(crate) const POLL_TIMEOUT: Duration = Duration::from_millis(1_200);
@@ -65,13 +61,38 @@ pub(crate) const MAX_POLL_AGE_MS: u64 = 1_000;
 /// progress and the requested one.
 pub(crate) const POLL_WAIT: Duration = Duration::from_millis(3_200);
 
+/// A valid `ClusterSetup`.
+pub(crate) struct CheckedSetup {
+    pub(crate) registration: Registration,
+    pub(super) driver: Arc<dyn Driver>,
+    pub(super) seeds: Vec<String>,
+    pub(super) join_allowed: Vec<JoinRule>,
+    pub(super) polling: PollIntervals,
+}
+
+/// A cluster's name and tags at one moment.
+pub(crate) enum ClusterScope {
+    Registered(Arc<Registration>),
+    /// It has no tags.
+    Unregistered(ClusterName),
+}
+
+impl ClusterScope {
+    pub(crate) fn get(&self) -> Scope<'_> {
+        match self {
+            Self::Registered(registration) => (&registration.name, &registration.tags),
+            Self::Unregistered(name) => (name, &[]),
+        }
+    }
+}
+
 /// A monitored cluster.
 pub(crate) struct ClusterMonitor {
     name: ClusterName,
     registration: Current<Registration>,
     pub(crate) client: ClusterClient,
     pub(super) join_allowed: Current<Vec<JoinRule>>,
-    /// See [`Registry::lease`](super::registry::Registry::lease).
+    /// See `Registry::lease`.
     pub(super) leases: Arc<tokio::sync::RwLock<()>>,
     /// The poll loop of a cluster.
     pub(super) polling: TaskTracker,
@@ -84,12 +105,14 @@ pub(crate) struct ClusterMonitor {
     summary: Mutex<Option<PollSummary>>,
     last_membership: Mutex<Option<Membership>>,
     outside_changes: other_writers::OutsideChanges,
-    known_addresses: known_addresses::KnownAddresses,
-    state_queue: saved_state::StateQueue,
+    known_addresses: KnownAddresses,
+    /// Fallback addresses that the driver has not received yet.
+    new_fallback: Mutex<Option<Vec<url::Url>>>,
+    state_queue: polling::StateQueue,
     /// The name of the group, if this is one of a multi-group program.
     pub(crate) group: Option<String>,
     /// The monitored groups of a multi-group program.
-    pub(crate) groups: Groups,
+    pub(crate) groups: GroupMonitors,
     /// Cancelled when it is no longer monitored: a reload has removed it, or another group needs its slot.
     pub(crate) evicted: CancellationToken,
     /// Users who view it now.
@@ -113,20 +136,20 @@ impl ClusterMonitor {
         known: SavedClusterState,
     ) -> Self {
         let addresses = known.addresses.as_ref();
-        let has_moved = addresses.is_some_and(|it| !it.includes_any(&client.seeds()));
-        let known_addresses = known_addresses::KnownAddresses::of(client.seeds(), known.addresses);
+        let has_moved = addresses.is_some_and(|saved| !saved.includes_any(&client.seeds()));
+        let known_addresses = KnownAddresses::of(client.seeds(), known.addresses);
         let mut memory = Memory {
             membership_reported_at: known_addresses.reported_at(),
             ..Memory::default()
         };
         // A simulated cluster begins again with each start.
-        if !registration.kind.profile().is_simulated {
+        if !registration.kind.is_simulated() {
             restore(&mut memory, known.summary.as_ref());
         }
         if has_moved {
             // This may be another cluster, whose credentials must not go to the former voters.
-            memory.history.recovery = None;
-            memory.history.voters.clear();
+            memory.lineage.recovery = None;
+            memory.lineage.voters.clear();
         }
         let state = ClusterState {
             registration: registration.clone(),
@@ -149,9 +172,10 @@ impl ClusterMonitor {
             last_membership: Mutex::new(known.membership),
             outside_changes: other_writers::OutsideChanges::default(),
             known_addresses,
-            state_queue: saved_state::StateQueue::new(),
+            new_fallback: Mutex::new(None),
+            state_queue: polling::StateQueue::new(),
             group: None,
-            groups: Groups::default(),
+            groups: GroupMonitors::default(),
             evicted: CancellationToken::new(),
             viewers: Viewers::default(),
             row: CachedRow::default(),
@@ -187,7 +211,8 @@ impl ClusterMonitor {
         let rules = program.join_allowed.get().to_vec();
         // The policy and its issues are those of the program.
         registration.policy = None;
-        let (intervals, known) = (program.intervals(), SavedClusterState::default());
+        let intervals = program.intervals();
+        let known = SavedClusterState::default();
         let mut monitor = Self::new(registration, client, rules, intervals, known);
         monitor.group = Some(group.to_owned());
         monitor.state.get_mut().work = program.work_of(group);
@@ -208,7 +233,12 @@ impl ClusterMonitor {
     /// until the next poll is overdue.
     pub(crate) fn overview(&self, now: Timestamp) -> ClusterView {
         let valid = milliseconds(self.intervals().longest() + 2 * POLL_TIMEOUT);
-        let polled_at = self.state.read().observation.as_ref().map(|it| it.taken_at);
+        let polled_at = self
+            .state
+            .read()
+            .observation
+            .as_ref()
+            .map(|poll| poll.taken_at);
         match polled_at.filter(|at| now.since(*at) <= valid) {
             Some(at) => ClusterView {
                 age_ms: Some(now.since(at)),
@@ -327,9 +357,9 @@ impl ClusterMonitor {
     /// Whether this is a multi-group program with a reachable host: then the membership is not
     /// needed.
     fn has_reachable_hosts(&self) -> bool {
-        self.client.groups().is_some_and(|fleet| {
-            let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
-            fleet.hosts().any(quorate_domain::groups::Host::answers)
+        self.client.groups().is_some_and(|groups| {
+            let groups = groups.read().unwrap_or_else(PoisonError::into_inner);
+            groups.hosts().any(quorate_domain::groups::Host::answers)
         })
     }
 
@@ -366,12 +396,125 @@ impl ClusterMonitor {
 fn restore(memory: &mut Memory, saved: Option<&PollSummary>) {
     if let Some(saved) = saved {
         memory.trends = saved.trends.clone();
-        memory.history = saved.history.clone();
+        memory.lineage = saved.lineage.clone();
     }
 }
 
 fn was_recent(viewed: Option<Instant>) -> bool {
     viewed.is_some_and(|at| at.elapsed() < VIEW_TIMEOUT)
+}
+
+impl ClusterMonitor {
+    pub(crate) fn name(&self) -> &ClusterName {
+        &self.name
+    }
+
+    pub(crate) fn registration(&self) -> Arc<Registration> {
+        self.registration.get()
+    }
+
+    /// Name and tags, which grants refer to.
+    pub(crate) fn scope(&self) -> ClusterScope {
+        ClusterScope::Registered(self.registration())
+    }
+
+    /// Whether `setup` describes the cluster at the same addresses.
+    pub(crate) fn has_driver_of(&self, setup: &CheckedSetup) -> bool {
+        self.client.uses(&setup.driver)
+    }
+
+    pub(crate) fn has_settings_of(&self, setup: &CheckedSetup) -> bool {
+        *self.registration() == setup.registration
+            && *self.join_allowed.get() == setup.join_allowed
+            && self.intervals() == setup.polling
+    }
+
+    pub(crate) fn reconfigure(&self, setup: &CheckedSetup) {
+        // Under the lock of the groups, so that a new one misses nothing.
+        let groups = self.groups.monitors.lock();
+        for monitor in groups.values().map(Arc::as_ref).chain([self]) {
+            let mut registration = setup.registration.clone();
+            registration.policy.take_if(|_| monitor.group.is_some());
+            monitor.state.write().registration = registration.clone();
+            monitor.registration.set(registration);
+            monitor.join_allowed.set(setup.join_allowed.clone());
+            monitor.schedule.lock().intervals = setup.polling;
+            monitor.poll_request.notify_one();
+            monitor.tick();
+        }
+    }
+}
+
+impl ClusterMonitor {
+    /// Whether only a cluster with another ID responded in the last poll.
+    pub(crate) fn is_replaced(&self) -> bool {
+        let state = self.state.read();
+        state
+            .observation
+            .iter()
+            .flat_map(|poll| &poll.notes)
+            .any(|note| matches!(note, Note::ClusterReplaced { .. }))
+    }
+
+    /// Continues with the cluster as it is now. Only a new cluster ID or a recovery concerns the driver. The outcome
+    /// in the audit log has the lineage that ends here.
+    pub(crate) async fn accept(
+        &self,
+        intent: Intent,
+        step: &Step,
+        target: &SnapshotTarget,
+        longest: Duration,
+    ) -> Applied {
+        let lineage = self.state.read().memory.lineage.clone();
+        let retired = match &step.action {
+            Action::Recover {
+                operation: RecoveryOperation::Adopt { retired, .. },
+            } => Some(retired),
+            _ => None,
+        };
+        let has_new_id = self.is_replaced();
+        let mut applied = if has_new_id || retired.is_some() {
+            self.client.send(intent, step, target, longest).await
+        } else {
+            Applied::Accepted(Receipt::default())
+        };
+        if let Applied::Accepted(receipt) = &mut applied {
+            let mut received = receipt
+                .exchange
+                .received
+                .as_object()
+                .cloned()
+                .unwrap_or_default();
+            received.insert("former_history".to_owned(), json!(lineage));
+            receipt.exchange.received = received.into();
+            self.groups.evict_all();
+            let id = self.client.cluster_id();
+            let memory = &mut self.state.write().memory;
+            memory.lineage = match retired.zip(memory.polled_at) {
+                // A poll may already have put the new ID into the present one.
+                Some((retired, now)) => lineage.recovered(id, retired, now),
+                None => std::mem::take(&mut memory.lineage).accepted(has_new_id),
+            };
+            memory.lineage.accepted_at = memory.polled_at;
+        }
+        applied
+    }
+
+    /// Queues the newest lineage for the store, because most polls do not.
+    pub(crate) fn save_lineage(&self) {
+        let (lineage, polled_at) = {
+            let memory = &self.state.read().memory;
+            (memory.lineage.clone(), memory.polled_at)
+        };
+        let summary = self.summary.lock().clone();
+        if let Some((mut summary, polled_at)) = summary.zip(polled_at) {
+            summary.lineage = lineage;
+            let addresses = self.known_addresses.to_save(polled_at);
+            let addresses = addresses.filter(|_| self.group.is_none());
+            self.state_queue
+                .enqueue(self.membership(), summary, addresses);
+        }
+    }
 }
 
 #[cfg(test)]

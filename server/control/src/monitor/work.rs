@@ -48,7 +48,7 @@ impl ClusterMonitor {
         /// More than can happen while one is shown.
         const KEPT: usize = 8;
         let actions = &mut self.state.write().work.policy_actions;
-        actions.retain(|it| it.member != action.member);
+        actions.retain(|earlier| earlier.member != action.member);
         actions.insert(0, action);
         actions.truncate(KEPT);
     }
@@ -90,7 +90,7 @@ impl ClusterMonitor {
             .monitors
             .lock()
             .values()
-            .find_map(|it| it.running_change());
+            .find_map(|group| group.running_change());
         view.running_change = view.running_change.or(running);
         let plans = self.groups.plans.lock();
         view.plan = foremost(plans.values().cloned().chain(view.plan));
@@ -98,9 +98,9 @@ impl ClusterMonitor {
     }
 
     /// Calls `read` with the groups, if this is a program with many. It must not render a view.
-    pub(crate) fn with_fleet<T>(&self, read: impl FnOnce(Option<&GroupTable>) -> T) -> T {
+    pub(crate) fn with_group_table<T>(&self, read: impl FnOnce(Option<&GroupTable>) -> T) -> T {
         match self.client.groups() {
-            Some(fleet) => read(Some(&fleet.read().unwrap_or_else(PoisonError::into_inner))),
+            Some(groups) => read(Some(&groups.read().unwrap_or_else(PoisonError::into_inner))),
             None => read(None),
         }
     }

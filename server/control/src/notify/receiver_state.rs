@@ -104,17 +104,17 @@ impl ReceiverState {
             let ended_at = tracked.issue.ended_at;
             tracked.issue.ended_at = ended_at.map(|ended_at| ended_at.min(now));
         }
-        for located in issues {
-            match take_issue_of(located, &mut missing) {
+        for (cluster, issue) in issues {
+            match take_issue_of(cluster.as_ref(), issue, &mut missing) {
                 Some(mut tracked) if !tracked.is_closed() => {
                     let has_returned = tracked.is_over() && self.is_unreachable;
                     self.missed = self.missed.saturating_add(u32::from(has_returned));
-                    tracked.update(&located.1, now);
+                    tracked.update(issue, now);
                     self.issues.push(tracked);
                 }
-                closed if located.1.severity >= severity => {
+                closed if issue.severity >= severity => {
                     let tracked = TrackedIssue {
-                        issue: self.new_issue(located),
+                        issue: self.new_issue(cluster.as_ref(), issue),
                         started_at: now,
                         reported: None,
                         is_flickering: closed.is_some(),
@@ -144,11 +144,11 @@ impl ReceiverState {
         });
     }
 
-    fn new_issue(&mut self, (cluster, issue): &Located) -> NotifiedIssue {
+    fn new_issue(&mut self, cluster: Option<&ClusterName>, issue: &Issue) -> NotifiedIssue {
         self.last_id = self.last_id.saturating_add(1);
         NotifiedIssue {
             id: format!("{}-{}", issue.since.unix_ms(), self.last_id),
-            cluster: cluster.clone(),
+            cluster: cluster.cloned(),
             issue: issue.clone(),
             ended_at: None,
             is_resolved: false,
@@ -172,7 +172,7 @@ impl ReceiverState {
         is_monitored: impl Fn(&ClusterName) -> bool,
         now: Timestamp,
     ) {
-        for tracked in self.issues.iter_mut().filter(|it| !it.is_over()) {
+        for tracked in self.issues.iter_mut().filter(|tracked| !tracked.is_over()) {
             let cluster = tracked.issue.cluster.as_ref();
             if cluster.is_some_and(|cluster| !is_monitored(cluster)) {
                 tracked.issue.ended_at = Some(now);
@@ -196,14 +196,19 @@ impl ReceiverState {
         let changed = changed.into_iter();
         let mut issues: Vec<_> = changed.map(|(_, tracked)| tracked.issue.clone()).collect();
         // What is still wrong comes first, beginning with the most severe.
-        issues.sort_by_key(|it| (it.ended_at.is_some(), Reverse(it.issue.severity)));
+        issues.sort_by_key(|notified| {
+            (
+                notified.ended_at.is_some(),
+                Reverse(notified.issue.severity),
+            )
+        });
         Some((issues, self.missed))
     }
 
     /// The issues that the receiver knows and that still exist.
     pub(crate) fn open(&self) -> Vec<NotifiedIssue> {
         let known = self.issues.iter();
-        let known = known.filter(|it| !it.is_over() && it.reported.is_some());
+        let known = known.filter(|tracked| !tracked.is_over() && tracked.reported.is_some());
         known.map(|tracked| tracked.issue.clone()).collect()
     }
 
@@ -232,24 +237,29 @@ impl ReceiverState {
     }
 }
 
-/// Removes the issue that this issue belongs to. Its text may have changed since. A cluster may have
+/// Removes the tracked issue that matches `issue`. Its text may have changed since. A cluster may have
 /// several issues that differ only in their texts; so do those of Quorate itself, whose texts do
 /// not change.
 fn take_issue_of(
-    (cluster, issue): &Located,
+    cluster: Option<&ClusterName>,
+    issue: &Issue,
     issues: &mut VecDeque<TrackedIssue>,
 ) -> Option<TrackedIssue> {
-    let has_same_text = |it: &TrackedIssue| it.issue.issue.text == issue.text;
-    let is_same = |it: &TrackedIssue| {
-        let issue = &it.issue;
-        issue.issue.code == issue.code
-            && issue.issue.member == issue.member
-            && issue.cluster == *cluster
-            && is_same_decision(&issue.issue, issue)
-            && (cluster.is_some() || has_same_text(it))
+    let has_same_text = |tracked: &TrackedIssue| tracked.issue.issue.text == issue.text;
+    let is_same = |tracked: &TrackedIssue| {
+        let known = &tracked.issue;
+        known.issue.code == issue.code
+            && known.issue.member == issue.member
+            && known.cluster.as_ref() == cluster
+            && is_same_decision(&known.issue, issue)
+            && (cluster.is_some() || has_same_text(tracked))
     };
-    let same = issues.iter().enumerate().filter(|(_, it)| is_same(it));
-    let (index, _) = same.min_by_key(|(_, it)| (!has_same_text(it), it.is_closed()))?;
+    let same = issues
+        .iter()
+        .enumerate()
+        .filter(|(_, tracked)| is_same(tracked));
+    let (index, _) =
+        same.min_by_key(|(_, tracked)| (!has_same_text(tracked), tracked.is_closed()))?;
     issues.remove(index)
 }
 

@@ -1,4 +1,4 @@
-//! Which issues of a cluster start an issue for a receiver, or keep one open.
+//! Which issues of a cluster are reported to a receiver, or stay open for it.
 
 use quorate_model::{Issue, IssueCode, Verdict};
 
@@ -10,21 +10,22 @@ pub(super) fn issues(
     known: &[&Issue],
 ) -> Vec<Issue> {
     // A recovery stops members on purpose, which is no news to those who know of the outage.
-    let expects_stops = is_recovering && known.iter().any(|it| it.code.is_outage());
-    let is_expected = |it: &Issue| {
+    let expects_stops = is_recovering && known.iter().any(|issue| issue.code.is_outage());
+    let is_expected = |issue: &Issue| {
         use IssueCode::{MemberSealed, MemberUnreachable};
-        let is_stop = it.code.is_outage() || matches!(it.code, MemberUnreachable | MemberSealed);
-        it.muted || expects_stops && is_stop
+        let is_stop =
+            issue.code.is_outage() || matches!(issue.code, MemberUnreachable | MemberSealed);
+        issue.muted || expects_stops && is_stop
     };
     // An outage that takes another form, or that Quorate can no longer see, has not ended.
     let outage_lasts = is_recovering
         || matches!(verdict, Verdict::NoQuorum | Verdict::Unknown)
-        || current.iter().any(|it| it.code.is_outage());
+        || current.iter().any(|issue| issue.code.is_outage());
     // What is expected starts no issue. It does not end one either: the member is still down.
     let (expected, mut found): (Vec<Issue>, Vec<Issue>) =
         current.iter().cloned().partition(is_expected);
     for &issue in known {
-        let is_same = |it: &Issue| it.code == issue.code && it.member == issue.member;
+        let is_same = |other: &Issue| other.code == issue.code && other.member == issue.member;
         let lasts = expected.iter().any(is_same) || outage_lasts && issue.code.is_outage();
         if lasts && !found.iter().any(is_same) {
             found.push(issue.clone());
@@ -72,7 +73,7 @@ mod tests {
         let codes = |current: &[IssueCode], verdict: Verdict, is_recovering: bool| {
             let current: Vec<Issue> = current.iter().copied().map(issue).collect();
             let found = issues(&current, verdict, is_recovering, &[&known]);
-            found.iter().map(|it| it.code).collect::<Vec<_>>()
+            found.iter().map(|issue| issue.code).collect::<Vec<_>>()
         };
         assert_eq!(codes(&[NoQuorum], Verdict::NoQuorum, false), [NoQuorum]);
         assert_eq!(

@@ -1,6 +1,6 @@
 //! What each receiver of notifications knows: one row per receiver.
 
-use quorate_database::{query, query_as};
+use quorate_database::{TextList, query, query_as};
 
 use super::ReceiverState;
 use crate::{Database, Json, Result};
@@ -33,7 +33,7 @@ impl NotificationTable {
         let delete = query(
             "DELETE FROM notification_receivers WHERE name NOT IN (SELECT value FROM json_each(?))",
         )
-        .bind(Json(receivers));
+        .bind(TextList(receivers));
         let doing = "deleting old notification receivers";
         self.0.execute(doing, delete).await
     }

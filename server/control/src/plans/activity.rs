@@ -14,7 +14,7 @@ pub(super) fn record_plan(monitor: &Monitor, before: Option<PlanState>, plan: &P
         return;
     }
     let now = monitor.core.now();
-    let began = plan.steps.iter().find_map(|it| it.started_at);
+    let began = plan.steps.iter().find_map(|step| step.started_at);
     let why_paused = plan.waiting_for.clone();
     let why_paused = why_paused.filter(|_| plan.state == PlanState::Paused);
     let actor = plan.actor().map(|actor| actor.name.clone());
@@ -28,43 +28,49 @@ pub(super) fn record_plan(monitor: &Monitor, before: Option<PlanState>, plan: &P
             reason: plan.reason.clone(),
             ticket: plan.ticket.clone(),
         },
-        lasted_ms: began.or(plan.created_at).map_or(0, |it| now.since(it)),
+        lasted_ms: began
+            .or(plan.created_at)
+            .map_or(0, |start| now.since(start)),
     };
     let id = Some(plan.id.as_str());
     monitor.events.add_of_plan(&plan.cluster, now, what, id);
 }
 
 /// Records the grant or the end of a maintenance. Each cluster learns only of its own members.
-pub(super) fn record_maintenance(monitor: &Monitor, before: &Maintenance, it: &Maintenance) {
-    if before.is_granted() == it.is_granted() {
+pub(super) fn record_maintenance(
+    monitor: &Monitor,
+    before: &Maintenance,
+    maintenance: &Maintenance,
+) {
+    if before.is_granted() == maintenance.is_granted() {
         return;
     }
     let mut by_cluster: BTreeMap<&ClusterName, Vec<String>> = BTreeMap::new();
-    for member in &it.members {
+    for member in &maintenance.members {
         let names = by_cluster.entry(&member.cluster).or_default();
         names.push(member.name.clone());
     }
     let now = monitor.core.now();
     for (cluster, members) in by_cluster {
-        let what = if it.is_granted() {
+        let what = if maintenance.is_granted() {
             EventKind::MaintenanceStarted {
                 members,
-                expected_ms: it.request.duration_ms,
+                expected_ms: maintenance.request.duration_ms,
                 cause: EventCause {
-                    actor: it.requested_by.name.clone(),
-                    reason: it.request.reason.clone(),
-                    ticket: it.request.ticket.clone(),
+                    actor: maintenance.requested_by.name.clone(),
+                    reason: maintenance.request.reason.clone(),
+                    ticket: maintenance.request.ticket.clone(),
                 },
             }
         } else {
             EventKind::MaintenanceEnded {
                 members,
-                lasted_ms: it.granted_at.map_or(0, |at| now.since(at)),
-                outcome: it.outcome.clone(),
+                lasted_ms: maintenance.granted_at.map_or(0, |at| now.since(at)),
+                outcome: maintenance.outcome.clone(),
             }
         };
         monitor
             .events
-            .add_of_plan(cluster, now, what, it.plan.as_deref());
+            .add_of_plan(cluster, now, what, maintenance.plan.as_deref());
     }
 }

@@ -9,7 +9,7 @@ use quorate_database::{Executor, query, query_as};
 use quorate_domain::text;
 use quorate_model::{
     ClusterName, Permission, Timestamp, UnreadableKind, UnreadableWork,
-    audit::{EntryKind, Filter, Outcome},
+    audit::{AuditAction, EntryKind, Filter, Outcome},
 };
 use serde_json::json;
 
@@ -17,8 +17,6 @@ use crate::{
     ControlError, Database, Monitor, Operator, Result, changes::actions::request,
     monitor::ClusterMonitor,
 };
-
-const UNBLOCKED: &str = "cluster_unblocked";
 
 #[derive(Clone)]
 pub struct Blocks {
@@ -48,9 +46,13 @@ impl Blocks {
         reason: &str,
     ) -> Result<Vec<UnreadableWork>> {
         let cluster = self.monitor.visible(operator, cluster)?.name().clone();
-        let needed = (Permission::ForceMaintenance, Some(&cluster));
         self.monitor
-            .require_permission(operator, needed, UNBLOCKED)
+            .require_permission(
+                operator,
+                Permission::ForceMaintenance,
+                Some(&cluster),
+                AuditAction::ClusterUnblocked,
+            )
             .await?;
         let reason = request::optional_reason(reason)?;
         let mut confirmed = self.all();
@@ -64,7 +66,12 @@ impl Blocks {
             reason,
             outcome: Some(Outcome::Succeeded),
             seen: json!({ "unreadable": confirmed }),
-            ..Draft::by(operator, EntryKind::Console, UNBLOCKED, text)
+            ..Draft::by(
+                operator,
+                EntryKind::Console,
+                AuditAction::ClusterUnblocked,
+                text,
+            )
         };
         let blocks = self.clone();
         let remove = async move {
@@ -150,10 +157,13 @@ impl Blocks {
                 cluster: (!work.is_for_all_policies()).then(|| work.cluster.clone()),
                 outcome: Some(Outcome::Failed),
                 sent: json!({ work.kind.as_str(): work.id }),
-                ..Draft::console("work_unreadable", text::work_unreadable(work).text)
+                ..Draft::console(
+                    AuditAction::WorkUnreadable,
+                    text::work_unreadable(work).text,
+                )
             };
             self.monitor.core.log.append(entry).await?;
-            save(&self.database, work, true).await?;
+            save(&self.database, work, AuditStatus::Recorded).await?;
         }
         Ok(())
     }
@@ -199,10 +209,17 @@ pub(crate) async fn read(from: impl Executor<'_>) -> sqlx::Result<Vec<(Unreadabl
     Ok(blocks)
 }
 
+/// Whether the audit log has a block.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AuditStatus {
+    Recorded,
+    Unrecorded,
+}
+
 pub(crate) async fn save(
     database: &Database,
     work: &UnreadableWork,
-    is_recorded: bool,
+    status: AuditStatus,
 ) -> Result<()> {
     let insert = query(
         "INSERT INTO unreadable_work (kind, id, cluster, recorded) VALUES (?, ?, ?, ?)
@@ -212,7 +229,7 @@ pub(crate) async fn save(
         .bind(work.kind.as_str())
         .bind(&work.id)
         .bind(work.cluster.as_str())
-        .bind(is_recorded);
+        .bind(status == AuditStatus::Recorded);
     database.execute("saving a block", insert).await
 }
 

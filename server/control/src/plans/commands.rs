@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_audit_log::Draft;
 use quorate_domain::{plan, plan::Next, recovery};
-use quorate_model::{ChangeState, Plan, PlanRequest, PlanState, Task};
+use quorate_model::{ChangeState, Plan, PlanRequest, PlanState, Task, audit::AuditAction};
 
 use super::{PlanRun, Plans, draft};
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
     base::detached,
 };
 
-pub(super) enum Command {
+pub(super) enum PlanCommand {
     Pause,
     Resume(Option<ProofId>),
     Cancel,
@@ -29,7 +29,8 @@ impl Plans {
     /// # Errors
     /// `NotFound`, `NotAllowed`, `Invalid`, `WrongState`, `AuditUnavailable`, `Store`.
     pub async fn pause(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
-        self.command(Command::Pause, operator, id, decision).await
+        self.command(PlanCommand::Pause, operator, id, decision)
+            .await
     }
 
     /// Continues a paused plan on behalf of `operator`, with the step-up and the approvals that its remaining
@@ -38,7 +39,7 @@ impl Plans {
     /// # Errors
     /// As [`Plans::pause`]; `StepUpNeeded`.
     pub async fn resume(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
-        self.command(Command::Resume(None), operator, id, decision)
+        self.command(PlanCommand::Resume(None), operator, id, decision)
             .await
     }
 
@@ -53,7 +54,7 @@ impl Plans {
         protected_action: &ProtectedAction,
     ) -> Result<Plan> {
         let (id, decision) = Decision::of_proof(protected_action)?;
-        self.command(Command::Resume(Some(proof)), operator, id, &decision)
+        self.command(PlanCommand::Resume(Some(proof)), operator, id, &decision)
             .await
     }
 
@@ -62,7 +63,8 @@ impl Plans {
     /// # Errors
     /// As [`Plans::pause`].
     pub async fn cancel(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
-        self.command(Command::Cancel, operator, id, decision).await
+        self.command(PlanCommand::Cancel, operator, id, decision)
+            .await
     }
 
     /// Starts a proposal, or confirms that the current manual step was carried out. With `step`, its number from 1, a late
@@ -77,7 +79,7 @@ impl Plans {
         step: Option<usize>,
         decision: &Decision,
     ) -> Result<Plan> {
-        self.command(Command::Confirm(step), operator, id, decision)
+        self.command(PlanCommand::Confirm(step), operator, id, decision)
             .await
     }
 
@@ -87,7 +89,8 @@ impl Plans {
     /// # Errors
     /// As [`Plans::pause`].
     pub async fn claim(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
-        self.command(Command::Claim, operator, id, decision).await
+        self.command(PlanCommand::Claim, operator, id, decision)
+            .await
     }
 
     /// Pauses all running plans, and returns their number.
@@ -95,7 +98,7 @@ impl Plans {
         let mut active = self.all_open();
         active.retain(|plan| plan.state.is_active());
         for plan in &active {
-            self.carry_out(Command::Pause, operator, plan, Some(reason.to_owned()))
+            self.carry_out(PlanCommand::Pause, operator, plan, Some(reason.to_owned()))
                 .await?;
         }
         Ok(active.len())
@@ -103,7 +106,7 @@ impl Plans {
 
     async fn command(
         &self,
-        command: Command,
+        command: PlanCommand,
         operator: &Operator,
         id: &str,
         decision: &Decision,
@@ -115,7 +118,7 @@ impl Plans {
         if plan.state == PlanState::Proposed
             && matches!(
                 command,
-                Command::Confirm(None | Some(1)) | Command::Resume(_)
+                PlanCommand::Confirm(None | Some(1)) | PlanCommand::Resume(_)
             )
         {
             let request = PlanRequest {
@@ -128,7 +131,8 @@ impl Plans {
             };
             return self.submit(operator, plan.cluster.as_str(), &request).await;
         }
-        let (plans, operator) = (self.clone(), operator.clone());
+        let plans = self.clone();
+        let operator = operator.clone();
         detached("changing a plan", async move {
             let done = plans.carry_out(command, &operator, &plan, reason).await;
             match done {
@@ -143,7 +147,7 @@ impl Plans {
 
     pub(super) async fn carry_out(
         &self,
-        command: Command,
+        command: PlanCommand,
         operator: &Operator,
         seen: &Plan,
         reason: Option<String>,
@@ -151,40 +155,35 @@ impl Plans {
         let run = self.running(seen)?;
         let mut requester = run.requester.lock().await;
         let mut plan = run.plan();
-        let entry = |action: &str, what: &str| Draft {
+        let entry = |action: AuditAction, what: &str| Draft {
             reason: reason.clone(),
             ..draft(Some(operator), action, &run.plan(), what)
         };
         let entry = match (command, plan.state) {
-            (Command::Cancel, state) if !state.is_final() => {
+            (PlanCommand::Cancel, state) if !state.is_final() => {
                 let outcome = format!("Cancelled by {}.", operator.actor.name);
-                let entry = entry("plan_cancelled", "cancelled.");
+                let entry = entry(AuditAction::PlanCancelled, "cancelled.");
                 return self
-                    .end(
-                        &run,
-                        &requester,
-                        (PlanState::Cancelled, outcome),
-                        Some(entry),
-                    )
+                    .end(&run, &requester, PlanState::Cancelled, outcome, Some(entry))
                     .await;
             }
-            (Command::Pause, state) if state.is_active() => {
+            (PlanCommand::Pause, state) if state.is_active() => {
                 plan.state = PlanState::Paused;
                 plan.waiting_for = Some(match &reason {
                     Some(reason) => format!("Paused by {}: {reason}", operator.actor.name),
                     None => format!("Paused by {}.", operator.actor.name),
                 });
-                entry("plan_paused", "paused.")
+                entry(AuditAction::PlanPaused, "paused.")
             }
-            (Command::Resume(proof), PlanState::Paused) => {
-                let entry = entry("plan_resumed", "resumed.");
+            (PlanCommand::Resume(proof), PlanState::Paused) => {
+                let entry = entry(AuditAction::PlanResumed, "resumed.");
                 *requester = self
                     .take_over(&mut plan, operator, proof.as_ref(), entry)
                     .await?;
                 self.show(&run, plan.clone());
                 return Ok(plan);
             }
-            (Command::Confirm(step), PlanState::Running | PlanState::Waiting) => {
+            (PlanCommand::Confirm(step), PlanState::Running | PlanState::Waiting) => {
                 let step = step.unwrap_or(position(seen) + 1);
                 if step != position(&plan) + 1 {
                     return Err(ControlError::WrongState {
@@ -193,13 +192,13 @@ impl Plans {
                     });
                 }
                 let what = format!("step {step} was confirmed.");
-                let entry = entry("plan_confirmed", &what);
+                let entry = entry(AuditAction::PlanConfirmed, &what);
                 self.confirm_step(&mut plan, operator).await?;
                 entry
             }
-            (Command::Claim, PlanState::Waiting) => {
+            (PlanCommand::Claim, PlanState::Waiting) => {
                 let at = position(&plan);
-                let step = plan.steps.get_mut(at).filter(|it| !it.claimed);
+                let step = plan.steps.get_mut(at).filter(|step| !step.claimed);
                 step.ok_or_else(already_claimed)?.claimed = true;
                 if plan
                     .current()
@@ -216,7 +215,7 @@ impl Plans {
                     }
                 }
                 entry(
-                    "plan_step_claimed",
+                    AuditAction::PlanStepClaimed,
                     &format!("a client carries out step {}.", at + 1),
                 )
             }
@@ -267,7 +266,10 @@ impl Plans {
         let task = plan.current().map(|(_, step)| step.task.clone());
         match (task, facts) {
             (Some(Task::Restart), Some(facts)) => {
-                let id = facts.maintenance.map(|it| it.id).unwrap_or_default();
+                let id = facts
+                    .maintenance
+                    .map(|maintenance| maintenance.id)
+                    .unwrap_or_default();
                 self.maintenance.confirm_restart(operator, &id).await
             }
             (Some(Task::StartNode { .. } | Task::StopNode), Some(facts)) => {

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_model::{ClusterName, Goal, PlanRequest, StoreSize};
-use quorate_schedule::{Failure, Progress, Schedule};
+use quorate_schedule::{Schedule, ScheduleFailure, ScheduleProgress};
 
 use super::Plans;
 use crate::snapshots::schedules::schedule_operator;
@@ -28,23 +28,25 @@ impl DefragmentSchedule {
     fn is_worthwhile(&self, store: &StoreSize) -> bool {
         let unused = store.bytes.saturating_sub(store.bytes_in_use);
         let percent = unused.saturating_mul(100).checked_div(store.bytes);
-        unused >= self.min_unused_bytes && percent.is_some_and(|it| it >= self.min_unused_percent)
+        unused >= self.min_unused_bytes
+            && percent.is_some_and(|percent| percent >= self.min_unused_percent)
     }
 }
 
 /// Runs all schedules until Quorate stops.
 pub(crate) async fn run(plans: Plans) {
     let core = &plans.core;
-    let mut known: BTreeMap<ClusterName, (Schedule, Progress)> = BTreeMap::new();
+    let mut known: BTreeMap<ClusterName, (Schedule, ScheduleProgress)> = BTreeMap::new();
     loop {
         let schedules = plans.defragmentation.get();
         // A new time of day must not count as missed.
         known.retain(|cluster, (timing, _)| {
-            let mut schedules = schedules.iter();
-            schedules.any(|it| it.cluster == *cluster && it.timing == *timing)
+            schedules
+                .iter()
+                .any(|schedule| schedule.cluster == *cluster && schedule.timing == *timing)
         });
         for schedule in schedules.iter().filter(|_| !core.stopping.is_cancelled()) {
-            let new = || (schedule.timing.clone(), Progress::new(core.now()));
+            let new = || (schedule.timing.clone(), ScheduleProgress::new(core.now()));
             let (_, progress) = known.entry(schedule.cluster.clone()).or_insert_with(new);
             run_if_due(&plans, schedule, progress).await;
         }
@@ -54,8 +56,9 @@ pub(crate) async fn run(plans: Plans) {
     }
 }
 
-async fn run_if_due(plans: &Plans, schedule: &DefragmentSchedule, progress: &mut Progress) {
-    let (cluster, now) = (&schedule.cluster, plans.core.now());
+async fn run_if_due(plans: &Plans, schedule: &DefragmentSchedule, progress: &mut ScheduleProgress) {
+    let cluster = &schedule.cluster;
+    let now = plans.core.now();
     let Some(planned) = schedule.timing.due(cluster.as_str(), progress, now) else {
         return;
     };
@@ -63,8 +66,11 @@ async fn run_if_due(plans: &Plans, schedule: &DefragmentSchedule, progress: &mut
         tracing::warn!(%cluster, "skipping a scheduled defragmentation that could not start in time");
     } else if let Err(error) = submit_if_worthwhile(plans, schedule).await {
         tracing::warn!(error, %cluster, "cannot start a scheduled defragmentation");
-        let before = progress.failed.as_ref().map_or(0, |it| it.attempts);
-        progress.failed = Some(Failure {
+        let before = progress
+            .failed
+            .as_ref()
+            .map_or(0, |failure| failure.attempts);
+        progress.failed = Some(ScheduleFailure {
             at: now,
             attempts: before.saturating_add(1),
             error,
@@ -77,17 +83,19 @@ async fn run_if_due(plans: &Plans, schedule: &DefragmentSchedule, progress: &mut
 
 /// The error is a text for people.
 async fn submit_if_worthwhile(plans: &Plans, schedule: &DefragmentSchedule) -> Result<(), String> {
-    let (operator, cluster) = (
-        schedule_operator("defragmentation"),
-        schedule.cluster.as_str(),
-    );
+    let operator = schedule_operator("defragmentation");
+    let cluster = schedule.cluster.as_str();
     let view = plans.monitor.view(&operator, cluster).await;
     let view = view.map_err(|error| error.problem().title)?;
     if let Some(open) = &view.plan {
         return Err(format!("the plan \"{}\" is still open", open.title));
     }
-    let voters = view.members.iter().filter(|member| member.role.votes());
-    let stores: Vec<StoreSize> = voters.filter_map(|member| member.store).collect();
+    let stores: Vec<StoreSize> = view
+        .members
+        .iter()
+        .filter(|member| member.role.votes())
+        .filter_map(|member| member.store)
+        .collect();
     if stores.is_empty() {
         return Err("no voter reports the size of its store".to_owned());
     }

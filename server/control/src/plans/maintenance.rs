@@ -1,25 +1,28 @@
 //! Maintenance: answers "may I stop this now?", and reserves the answer. `grant` decides, `watch` waits
 //! for the turn and for the members' return.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::maintenance;
 use quorate_model::{
-    ClusterName, Maintenance, MaintenanceEnd, Permission, Reservation, Verb,
-    audit::{EntryKind, Outcome},
+    ClusterName, Maintenance, MaintenanceEnd, MaintenanceTarget, MemberId, Permission, Reservation,
+    Verb,
+    audit::{AuditAction, EntryKind, Outcome},
 };
 use serde_json::json;
 
 use super::store::WorkTable;
 use crate::{
     Changes, ControlError, Core, Monitor, Operator, Page, Result, approvals::Requester,
-    base::detached, monitor::ClusterMonitor,
+    base::detached, monitor::ClusterMonitor, plans::store::WorkRow,
 };
 
 mod grant;
-mod leadership;
 mod members;
 mod request;
 mod watch;
@@ -40,19 +43,26 @@ pub struct Maintenances {
     changes: Changes,
     table: WorkTable,
     /// By ID, so in the order of arrival. Reservations are published under this lock.
-    open: Arc<Mutex<BTreeMap<String, Entry>>>,
+    open: Arc<Mutex<BTreeMap<String, OpenMaintenance>>>,
 }
 
 /// A maintenance that has not ended.
-struct Entry {
+struct OpenMaintenance {
     maintenance: Maintenance,
     /// It is being granted: its members count as stopped already.
     is_reserved: bool,
-    /// Its last attempt failed, so it must not keep younger requests waiting.
-    is_retrying: bool,
+    queue_status: QueueStatus,
     failed_transfers: u32,
     /// Held by the task or the request that changes it.
     requester: Arc<tokio::sync::Mutex<Requester>>,
+}
+
+/// Whether a request that is not granted yet keeps its position in the queue.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum QueueStatus {
+    Waiting,
+    /// Its last attempt failed, so it must not keep younger requests waiting.
+    Retrying,
 }
 
 impl Maintenances {
@@ -71,15 +81,20 @@ impl Maintenances {
     /// # Errors
     /// `NotFound` also if there is none; `Store`.
     pub async fn get(&self, operator: &Operator, id: &str) -> Result<Maintenance> {
-        let found = self.find(id).await?.and_then(|it| self.shown(operator, it));
+        let found = self
+            .find(id)
+            .await?
+            .and_then(|maintenance| self.shown(operator, maintenance));
         found.ok_or_else(|| ControlError::not_found("maintenance", id))
     }
 
     /// The maintenance that has not ended, oldest first.
     #[must_use]
     pub fn open(&self, operator: &Operator) -> Vec<Maintenance> {
-        let all = self.all_open().into_iter();
-        all.filter_map(|it| self.shown(operator, it)).collect()
+        self.all_open()
+            .into_iter()
+            .filter_map(|maintenance| self.shown(operator, maintenance))
+            .collect()
     }
 
     /// Newest first. A maintenance of several clusters is listed under the first.
@@ -95,12 +110,14 @@ impl Maintenances {
     ) -> Result<Page<Maintenance>> {
         let page = self
             .table
-            .page::<Maintenance>(&self.monitor, operator, cluster, (after, limit));
+            .page::<Maintenance>(&self.monitor, operator, cluster, after, limit);
         let Page { items, next } = page.await?;
         let items = items
             .into_iter()
             .map(|saved| self.current(&saved.id).unwrap_or(saved));
-        let items = items.filter_map(|it| self.shown(operator, it)).collect();
+        let items = items
+            .filter_map(|maintenance| self.shown(operator, maintenance))
+            .collect();
         Ok(Page { items, next })
     }
 
@@ -118,16 +135,16 @@ impl Maintenances {
         let clusters = self
             .find(id)
             .await?
-            .map(|it| clusters_of(&it))
+            .map(|maintenance| clusters_of(&maintenance))
             .unwrap_or_default();
-        self.require_permission(operator, &clusters, how.force, "maintenance_end")
+        self.require_permission(operator, &clusters, how.force, AuditAction::MaintenanceEnd)
             .await?;
-        let plan = self.current(id).and_then(|it| it.plan);
-        let open_plan = |it: &ClusterName| {
+        let plan = self.current(id).and_then(|maintenance| maintenance.plan);
+        let open_plan = |cluster: &ClusterName| {
             Some(
                 self.monitor
                     .clusters
-                    .get(it)?
+                    .get(cluster)?
                     .state
                     .read()
                     .work
@@ -148,12 +165,18 @@ impl Maintenances {
                 });
             }
             // It reports that the command of the step has returned, so it needs the right to run that step.
-            let needed = (Permission::Act(Verb::Transfer), Some(cluster));
             self.monitor
-                .require_permission(operator, needed, "maintenance_end")
+                .require_permission(
+                    operator,
+                    Permission::Act(Verb::Transfer),
+                    Some(cluster),
+                    AuditAction::MaintenanceEnd,
+                )
                 .await?;
         }
-        let (service, caller, own_id) = (self.clone(), operator.clone(), id.to_owned());
+        let service = self.clone();
+        let caller = operator.clone();
+        let own_id = id.to_owned();
         let release = async move { service.release(Some(&caller), &own_id, how).await };
         detached("ending a maintenance", release).await?;
         self.get(operator, id).await
@@ -201,40 +224,51 @@ impl Maintenances {
             return Ok(());
         };
         let requester = lock.lock().await;
-        let Some(mut it) = self.current(id) else {
+        let Some(mut maintenance) = self.current(id) else {
             return Ok(());
         };
-        let (before, now) = (it.clone(), self.core.now());
-        maintenance::release(&mut it, &how, now);
-        let (action, what) = match (it.is_granted(), how) {
-            (false, _) => ("maintenance_ended", "It was withdrawn before its turn."),
+        let before = maintenance.clone();
+        let now = self.core.now();
+        maintenance::release(&mut maintenance, &how, now);
+        let (action, what) = match (maintenance.is_granted(), how) {
+            (false, _) => (
+                AuditAction::MaintenanceEnded,
+                "It was withdrawn before its turn.",
+            ),
             (true, MaintenanceEnd { force: true, .. }) => {
-                ("maintenance_ended", "It was ended by force.")
+                (AuditAction::MaintenanceEnded, "It was ended by force.")
             }
-            _ if it == before => return Ok(()),
+            _ if maintenance == before => return Ok(()),
             (true, MaintenanceEnd { confirm: true, .. }) => (
-                "maintenance_released",
+                AuditAction::MaintenanceReleased,
                 "No restart is pending. It ends when the members are back.",
             ),
-            (true, _) => ("maintenance_released", "It ends when the members are back."),
+            (true, _) => (
+                AuditAction::MaintenanceReleased,
+                "It ends when the members are back.",
+            ),
         };
-        it.waiting_for = None;
-        if action == "maintenance_ended" {
-            (it.ended_at, it.outcome, it.waiting_for) = (Some(now), Some(what.to_owned()), None);
+        maintenance.waiting_for = None;
+        if action == AuditAction::MaintenanceEnded {
+            maintenance.ended_at = Some(now);
+            maintenance.outcome = Some(what.to_owned());
+            maintenance.waiting_for = None;
         }
-        let entry = draft(by, action, &it, what);
-        self.update(it, &requester, Some(entry)).await
+        let entry = draft(by, action, &maintenance, what);
+        self.update(maintenance, &requester, Some(entry)).await
     }
 
     /// The open maintenance of a step of a plan.
     pub(super) fn of_step(&self, holder: &str) -> Option<String> {
         let open = self.open.lock();
-        let mut own = open
+        let found = open
             .values()
-            .map(|it| &it.maintenance)
-            .filter(|it| it.plan.is_some());
-        let found = own.find(|it| it.request.holder.as_deref() == Some(holder) && it.is_granted());
-        found.map(|it| it.id.clone())
+            .map(|entry| &entry.maintenance)
+            .filter(|maintenance| maintenance.plan.is_some())
+            .find(|maintenance| {
+                maintenance.request.holder.as_deref() == Some(holder) && maintenance.is_granted()
+            });
+        found.map(|maintenance| maintenance.id.clone())
     }
 
     /// Without a permission check.
@@ -248,7 +282,7 @@ impl Maintenances {
     /// Reads the open maintenance. Its members count as stopped from now on.
     pub(crate) async fn load(&self) -> Result<()> {
         for (maintenance, requester) in self.table.open::<Maintenance>().await? {
-            let entry = Entry::new(maintenance.clone(), requester);
+            let entry = OpenMaintenance::new(maintenance.clone(), requester);
             self.open.lock().insert(maintenance.id.clone(), entry);
             self.show(maintenance);
         }
@@ -267,7 +301,7 @@ impl Maintenances {
         operator: &Operator,
         clusters: &[ClusterName],
         force: bool,
-        action: &str,
+        action: AuditAction,
     ) -> Result<()> {
         let permission = if force {
             Permission::ForceMaintenance
@@ -284,76 +318,87 @@ impl Maintenances {
                 return Err(hidden_cluster());
             }
             self.monitor
-                .require_permission(operator, (permission, Some(cluster)), action)
+                .require_permission(operator, permission, Some(cluster), action)
                 .await?;
         }
         Ok(())
     }
 
-    fn shown(&self, operator: &Operator, mut it: Maintenance) -> Option<Maintenance> {
-        let (all, target) = (it.members.len(), members::shown_target(&it));
-        it.members
+    fn shown(&self, operator: &Operator, mut maintenance: Maintenance) -> Option<Maintenance> {
+        let all = maintenance.members.len();
+        let target = shown_target(&maintenance);
+        maintenance
+            .members
             .retain(|member| self.monitor.sees(operator, &member.cluster));
-        if it.members.len() < all {
+        if maintenance.members.len() < all {
             // They may name members of the other clusters.
-            (it.waiting_for, it.warnings) = (None, Vec::new());
-            it.request.target = target;
+            maintenance.waiting_for = None;
+            maintenance.warnings = Vec::new();
+            maintenance.request.target = target;
         }
-        it.state = maintenance::state_at(&it, self.core.now());
-        (!it.members.is_empty()).then_some(it)
+        maintenance.state = maintenance::state_at(&maintenance, self.core.now());
+        (!maintenance.members.is_empty()).then_some(maintenance)
     }
 
     pub(crate) fn all_open(&self) -> Vec<Maintenance> {
         self.open
             .lock()
             .values()
-            .map(|it| it.maintenance.clone())
+            .map(|entry| entry.maintenance.clone())
             .collect()
     }
 
     fn current(&self, id: &str) -> Option<Maintenance> {
-        self.open.lock().get(id).map(|it| it.maintenance.clone())
+        self.open
+            .lock()
+            .get(id)
+            .map(|entry| entry.maintenance.clone())
     }
 
     fn lock_of(&self, id: &str) -> Option<Arc<tokio::sync::Mutex<Requester>>> {
-        self.open.lock().get(id).map(|it| Arc::clone(&it.requester))
+        self.open
+            .lock()
+            .get(id)
+            .map(|entry| Arc::clone(&entry.requester))
     }
 
-    /// Writes the audit entry, saves `it`, and shows it. After an error, the old state applies.
+    /// Writes the audit entry, saves `maintenance`, and shows it. After an error, the old state applies.
     async fn update(
         &self,
-        mut it: Maintenance,
+        mut maintenance: Maintenance,
         requester: &Requester,
         draft: Option<Draft>,
     ) -> Result<()> {
-        it.state = maintenance::state_at(&it, self.core.now());
-        let mut clusters = clusters_of(&it).into_iter();
+        maintenance.state = maintenance::state_at(&maintenance, self.core.now());
+        let mut clusters = clusters_of(&maintenance).into_iter();
         let cluster = clusters.next().unwrap_or_default();
         // The log of each cluster must be complete.
         for (other, draft) in clusters.zip(draft.iter().cycle()) {
             self.core
                 .log
-                .append(for_cluster(draft.clone(), &it, &other))
+                .append(for_cluster(draft.clone(), &maintenance, &other))
                 .await?;
         }
-        let draft = draft.map(|draft| for_cluster(draft, &it, &cluster));
-        let row = (it.id.as_str(), &cluster, it.ended_at.is_none());
+        let draft = draft.map(|draft| for_cluster(draft, &maintenance, &cluster));
+        let row = WorkRow::Maintenance(&maintenance, &cluster);
         self.table
-            .record_and_save(&self.core, draft, row, (&it, requester))
+            .record_and_save(&self.core, draft, row, requester)
             .await?;
-        self.show(it);
+        self.show(maintenance);
         Ok(())
     }
 
-    fn show(&self, it: Maintenance) {
-        if let Some(before) = self.current(&it.id) {
-            super::activity::record_maintenance(&self.monitor, &before, &it);
+    fn show(&self, maintenance: Maintenance) {
+        if let Some(before) = self.current(&maintenance.id) {
+            super::activity::record_maintenance(&self.monitor, &before, &maintenance);
         }
-        self.edit(&it.id.clone(), |entry| entry.maintenance = it);
+        self.edit(&maintenance.id.clone(), |entry| {
+            entry.maintenance = maintenance
+        });
     }
 
     /// Changes an entry, and gives its clusters their reservations. It is removed once it has ended.
-    fn edit(&self, id: &str, edit: impl FnOnce(&mut Entry)) {
+    fn edit(&self, id: &str, edit: impl FnOnce(&mut OpenMaintenance)) {
         let mut open = self.open.lock();
         let Some(entry) = open.get_mut(id) else {
             return;
@@ -366,7 +411,7 @@ impl Maintenances {
         }
         for monitor in clusters
             .iter()
-            .filter_map(|it| self.monitor.clusters.get(it))
+            .filter_map(|cluster| self.monitor.clusters.get(cluster))
         {
             show_reservations(&open, &monitor);
         }
@@ -379,17 +424,19 @@ impl Maintenances {
     }
 }
 
-fn show_reservations(open: &BTreeMap<String, Entry>, monitor: &ClusterMonitor) {
-    let reservations = open.values().flat_map(|it| it.reservations(monitor.name()));
+fn show_reservations(open: &BTreeMap<String, OpenMaintenance>, monitor: &ClusterMonitor) {
+    let reservations = open
+        .values()
+        .flat_map(|entry| entry.reservations(monitor.name()));
     monitor.set_maintenance(reservations.collect());
 }
 
-impl Entry {
+impl OpenMaintenance {
     fn new(maintenance: Maintenance, requester: Requester) -> Self {
         Self {
             maintenance,
             is_reserved: false,
-            is_retrying: false,
+            queue_status: QueueStatus::Waiting,
             failed_transfers: 0,
             requester: Arc::new(tokio::sync::Mutex::new(requester)),
         }
@@ -399,19 +446,22 @@ impl Entry {
         &'a self,
         cluster: &'a ClusterName,
     ) -> impl Iterator<Item = Reservation> + 'a {
-        let it = &self.maintenance;
-        let members = it.members.iter().filter(move |member| {
-            (self.is_reserved || it.is_granted())
-                && member.cluster == *cluster
-                && !member.is_removed
-        });
-        members.map(|member| Reservation {
-            id: it.id.clone(),
-            member: member.id.clone(),
-            reason: it.request.reason.clone(),
-            by: it.requested_by.name.clone(),
-            until: it.until,
-        })
+        let maintenance = &self.maintenance;
+        maintenance
+            .members
+            .iter()
+            .filter(move |member| {
+                (self.is_reserved || maintenance.is_granted())
+                    && member.cluster == *cluster
+                    && !member.is_removed
+            })
+            .map(|member| Reservation {
+                id: maintenance.id.clone(),
+                member: member.id.clone(),
+                reason: maintenance.request.reason.clone(),
+                by: maintenance.requested_by.name.clone(),
+                until: maintenance.until,
+            })
     }
 }
 
@@ -422,22 +472,31 @@ fn hidden_cluster() -> ControlError {
 }
 
 /// By name, which is the order in which their locks are taken.
-fn clusters_of(it: &Maintenance) -> Vec<ClusterName> {
-    let mut clusters: Vec<ClusterName> = it.members.iter().map(|it| it.cluster.clone()).collect();
+fn clusters_of(maintenance: &Maintenance) -> Vec<ClusterName> {
+    let mut clusters: Vec<ClusterName> = maintenance
+        .members
+        .iter()
+        .map(|member| member.cluster.clone())
+        .collect();
     clusters.sort();
     clusters.dedup();
     clusters
 }
 
-/// An audit entry about `it`: by `operator`, or by Quorate.
-fn draft(operator: Option<&Operator>, action: &str, it: &Maintenance, what: &str) -> Draft {
-    let text = format!("Maintenance of {}: {what}", it.title);
+/// An audit entry about `maintenance`: by `operator`, or by Quorate.
+fn draft(
+    operator: Option<&Operator>,
+    action: AuditAction,
+    maintenance: &Maintenance,
+    what: &str,
+) -> Draft {
+    let text = format!("Maintenance of {}: {what}", maintenance.title);
     let mut draft = match operator {
         Some(operator) => Draft::by(operator, EntryKind::Console, action, text),
         None => Draft::console(action, text),
     };
     draft.outcome = Some(Outcome::Succeeded);
-    draft.ticket.clone_from(&it.request.ticket);
+    draft.ticket.clone_from(&maintenance.request.ticket);
     draft
 }
 
@@ -463,4 +522,32 @@ fn for_cluster(mut draft: Draft, about: &Maintenance, cluster: &ClusterName) -> 
         "plan": about.plan,
     });
     draft
+}
+
+/// The target for people. One that reaches into other clusters is shown by its hosts, because their readers
+/// may not see the cluster that it names.
+fn shown_target(stop: &Maintenance) -> MaintenanceTarget {
+    let named = stop.members.iter().filter(|member| !member.is_neighbor);
+    match &stop.request.target {
+        target
+            if target.cluster().is_some()
+                && stop.members.iter().any(|member| member.is_neighbor) =>
+        {
+            let hosts: BTreeSet<&str> = named.map(|member| member.host.as_str()).collect();
+            MaintenanceTarget::Host {
+                host: Vec::from_iter(hosts).join(", "),
+            }
+        }
+        MaintenanceTarget::Members { cluster, .. } => MaintenanceTarget::Members {
+            cluster: cluster.clone(),
+            members: named.map(|member| member.label().to_owned()).collect(),
+        },
+        other => other.clone(),
+    }
+}
+
+fn has_member(stop: &Maintenance, cluster: &ClusterName, id: &MemberId) -> bool {
+    stop.members
+        .iter()
+        .any(|member| member.cluster == *cluster && member.id == *id)
 }

@@ -6,18 +6,18 @@ use std::{collections::BTreeSet, time::Duration};
 use async_trait::async_trait;
 use quorate_audit_log::Draft;
 use quorate_domain::{approval::Stage, plan};
-use quorate_model::{Approvals, ClusterView, Plan, PlanState, PlanStepState};
+use quorate_model::{Approvals, ClusterView, Plan, PlanState, PlanStepState, audit::AuditAction};
 use serde_json::Value;
 
 use super::{PlanRun, Plans, draft};
 use crate::{
     Decision, Operator, Result,
     approvals::{
-        Pending, RequestEnd, Requester, Subject, Vote, idempotency::IdempotencyKey, waiting_for,
+        Pending, RecordedEnd, Requester, Subject, Vote, idempotency::IdempotencyKey, waiting_for,
     },
     auth::step_up::{ProofId, ProtectedAction},
     base::detached,
-    changes::jobs::audited_state,
+    changes::running::audited_state,
     monitor::POLL_WAIT,
 };
 
@@ -71,7 +71,8 @@ impl Plans {
     }
 
     async fn vote(&self, id: &str, vote: Vote) -> Result<Plan> {
-        let (plans, plan) = (self.clone(), self.get(&vote.operator, id).await?);
+        let plans = self.clone();
+        let plan = self.get(&vote.operator, id).await?;
         detached("deciding on a plan", async move {
             plans.approvals.admit(Subject::Plan(&plan), &vote).await?;
             let run = plans.running(&plan)?;
@@ -111,7 +112,7 @@ impl Plans {
         {
             self.authorize(&mut plan, requester).await?;
             let what = "the rules now require more approvals for its remaining steps.";
-            let entry = draft(None, "approval_requested", &plan, what);
+            let entry = draft(None, AuditAction::ApprovalRequested, &plan, what);
             self.save_authorized(&mut plan, requester, entry, None)
                 .await?;
             self.show(run, plan);
@@ -126,7 +127,8 @@ impl Plans {
             .approvals
             .still_valid(Subject::Plan(plan), requester)
             .await?;
-        (plan.state, plan.waiting_for) = (PlanState::Running, None);
+        plan.state = PlanState::Running;
+        plan.waiting_for = None;
         if let Some(requirement) = self.approvals.unmet_requirement(Subject::Plan(plan)) {
             let mut approvals =
                 Approvals::requested(requirement, plan.digest.clone(), self.core.now());
@@ -181,14 +183,15 @@ impl Plans {
 
 /// Returns the state in which the plan must end. One that is half done ends only by a person's decision, and
 /// is paused otherwise.
-fn close_request(plan: &mut Plan, end: &RequestEnd) -> Option<PlanState> {
+fn close_request(plan: &mut Plan, end: &RecordedEnd) -> Option<PlanState> {
     if let Some(approvals) = &mut plan.approvals {
         approvals.denied.clone_from(&end.denial);
     }
     match end.stage {
         Stage::Denied => Some(PlanState::Denied),
         Stage::Expired | Stage::Void if plan.has_started() => {
-            (plan.state, plan.waiting_for) = (PlanState::Paused, Some(end.text.clone()));
+            plan.state = PlanState::Paused;
+            plan.waiting_for = Some(end.text.clone());
             plan.approvals = None;
             None
         }
@@ -223,7 +226,8 @@ impl Pending for PendingPlan<'_> {
 
     /// The executor checks each step too, also if the members are unknown now.
     async fn differences(&self) -> Result<Vec<String>> {
-        let (plans, plan) = (self.plans, &self.plan);
+        let plans = self.plans;
+        let plan = &self.plan;
         if plan.has_started() {
             return Ok(Vec::new());
         }
@@ -244,7 +248,8 @@ impl Pending for PendingPlan<'_> {
     }
 
     fn cluster_state(&self) -> Value {
-        let (plans, plan) = (self.plans, &self.plan);
+        let plans = self.plans;
+        let plan = &self.plan;
         let monitor = plans
             .monitor
             .monitor_of(&plan.cluster, plan.group.as_deref());
@@ -263,7 +268,8 @@ impl Pending for PendingPlan<'_> {
     }
 
     async fn start(&mut self) -> Result<Vec<String>> {
-        let (plans, mut plan) = (self.plans, self.plan.clone());
+        let plans = self.plans;
+        let mut plan = self.plan.clone();
         let moved = self.differences().await?;
         if !moved.is_empty() {
             return Ok(moved);
@@ -283,11 +289,13 @@ impl Pending for PendingPlan<'_> {
                     .clear_for_recovery(&plan, &self.requester.operator())
                     .await?;
             }
-            (plan.state, plan.waiting_for) = (PlanState::Running, None);
+            plan.state = PlanState::Running;
+            plan.waiting_for = None;
             // The wait for approval does not count towards the time limit of a step.
             for step in &mut plan.steps {
                 if step.state == PlanStepState::Current {
-                    (step.started_at, step.holds_since) = (None, None);
+                    step.started_at = None;
+                    step.holds_since = None;
                 }
             }
         }
@@ -297,7 +305,7 @@ impl Pending for PendingPlan<'_> {
         Ok(Vec::new())
     }
 
-    async fn end(&mut self, end: RequestEnd) -> Result<()> {
+    async fn end(&mut self, end: RecordedEnd) -> Result<()> {
         let mut plan = self.plan.clone();
         let Some(state) = close_request(&mut plan, &end) else {
             return self.update(plan).await;

@@ -57,14 +57,18 @@ impl Plans {
         view: ClusterView,
         goal: &Goal,
     ) -> Result<Plan> {
-        let (view, registration) = (monitor.with_work_of_groups(view), &monitor.registration());
+        let view = monitor.with_work_of_groups(view);
+        let registration = &monitor.registration();
         if matches!(goal, Goal::Recover { .. }) {
             return self.propose_recovery(monitor, &view, goal).await;
         }
         let hosts = plan::leaving_hosts(goal, &view, registration);
-        let mut names = monitor.with_fleet(|fleet| {
-            let of_hosts = hosts.iter().filter_map(|host| Some(fleet?.groups_of(host)));
-            of_hosts.flatten().collect::<Vec<_>>()
+        let mut names = monitor.with_group_table(|group_table| {
+            hosts
+                .iter()
+                .filter_map(|host| Some(group_table?.groups_of(host)))
+                .flatten()
+                .collect::<Vec<_>>()
         });
         if let (Goal::Reshape { shape }, Some(_)) = (goal, &view.groups) {
             names.extend(shape.changes.keys().cloned());
@@ -81,11 +85,11 @@ impl Plans {
             ));
         }
         let groups = self.views_of_groups(monitor, names).await?;
-        let planned = monitor.with_fleet(|fleet| {
+        let planned = monitor.with_group_table(|group_table| {
             let subject = Subject {
                 view: &view,
                 registration,
-                fleet,
+                group_table,
                 groups: &groups,
             };
             plan::plan(goal, &subject)
@@ -142,5 +146,5 @@ pub(super) fn validate_goal(goal: &Goal) -> Result<()> {
     }
     goal.with()
         .iter()
-        .try_for_each(|it| request::validate_address(it))
+        .try_for_each(|address| request::validate_address(address))
 }

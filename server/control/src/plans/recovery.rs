@@ -5,15 +5,16 @@ use std::{io, path::Path, time::Duration};
 
 use futures::{Stream, future::join_all};
 use quorate_audit_log::Draft;
-use quorate_domain::{recovery, recovery::Situation, text};
+use quorate_domain::{recovery, recovery::RecoverySituation, text};
 use quorate_model::{
     Check, ClusterView, Goal, Level, Maintenance, MaintenanceEnd, NodeProbe, Plan, PlanState,
     ReasonCode, RecoveryOptions, RecoveryStep, RestorableSnapshot, Task, Timestamp,
+    audit::AuditAction,
 };
 
 use super::{Plans, draft};
 use crate::{
-    Clock, ClusterSetup, ControlError, Operator, Result,
+    ClusterSetup, ControlError, Operator, Result,
     monitor::{ClusterMonitor, diagnosis::watch_without_server},
 };
 
@@ -24,18 +25,22 @@ const RECENT_PLANS: u32 = 20;
 /// Polls the cluster of `setup` for some seconds, and plans its recovery for a person who has no server.
 /// Reads the saved state in `data_dir` if there is one. Changes nothing.
 pub async fn recovery_without_server(
-    (setup, data_dir): (&ClusterSetup, &Path),
+    setup: &ClusterSetup,
+    data_dir: &Path,
     group: Option<&str>,
     goal: &Goal,
     snapshots: &[RestorableSnapshot],
 ) -> (RecoveryOptions, Result<Plan, Vec<Check>>) {
-    let members = snapshots.first().map(|it| it.origin.members.as_slice());
+    let members = snapshots
+        .first()
+        .map(|snapshot| snapshot.origin.members.as_slice());
     let (program, of_group) =
-        watch_without_server((setup, data_dir), group, members.unwrap_or_default()).await;
-    let (monitor, now) = (of_group.as_ref().unwrap_or(&program), Clock::new().now());
+        watch_without_server(setup, data_dir, group, members.unwrap_or_default()).await;
+    let monitor = of_group.as_ref().unwrap_or(&program);
+    let now = quorate_clock::now();
     let view = monitor.view(now);
-    in_situation((&program, monitor), (&view, now), snapshots, |situation| {
-        let situation = Situation {
+    in_situation(&program, monitor, &view, now, snapshots, |situation| {
+        let situation = RecoverySituation {
             has_server: false,
             ..*situation
         };
@@ -55,17 +60,19 @@ pub async fn recovery_without_server(
 }
 
 fn in_situation<T>(
-    (program, monitor): (&ClusterMonitor, &ClusterMonitor),
-    (view, now): (&ClusterView, Timestamp),
+    program: &ClusterMonitor,
+    monitor: &ClusterMonitor,
+    view: &ClusterView,
+    now: Timestamp,
     snapshots: &[RestorableSnapshot],
-    decide: impl FnOnce(&Situation<'_>) -> T,
+    decide: impl FnOnce(&RecoverySituation<'_>) -> T,
 ) -> T {
     let state = monitor.state.read().clone();
-    program.with_fleet(|fleet| {
-        decide(&Situation {
+    program.with_group_table(|group_table| {
+        decide(&RecoverySituation {
             view,
             state: &state,
-            fleet,
+            group_table,
             snapshots,
             credential_created_at: monitor.client.credential_created_at(),
             ended_plans: &[],
@@ -80,13 +87,16 @@ pub(super) async fn probes(plan: &Plan, monitor: &ClusterMonitor) -> Vec<NodePro
     let nodes = plan
         .recovery
         .iter()
-        .flat_map(|it| it.members.iter().chain(&it.retired));
-    let addresses = nodes.filter_map(|it| it.api_address.as_deref());
-    let probes = join_all(addresses.map(|it| monitor.client.probe(it, PROBE_WITHIN)));
+        .flat_map(|recovery| recovery.members.iter().chain(&recovery.retired));
+    let addresses = nodes.filter_map(|node| node.api_address.as_deref());
+    let probes = join_all(addresses.map(|address| monitor.client.probe(address, PROBE_WITHIN)));
     // Retired nodes must not get the credentials.
-    let members = plan.recovery.iter().flat_map(|it| &it.members);
-    let addresses = members.filter_map(|it| it.api_address.as_deref());
-    let logins = join_all(addresses.map(|it| monitor.client.log_in_at(it, PROBE_WITHIN)));
+    let addresses = plan
+        .recovery
+        .iter()
+        .flat_map(|recovery| &recovery.members)
+        .filter_map(|member| member.api_address.as_deref());
+    let logins = join_all(addresses.map(|address| monitor.client.log_in_at(address, PROBE_WITHIN)));
     tokio::join!(probes, logins).0
 }
 
@@ -111,14 +121,16 @@ impl Plans {
         &self,
         monitor: &ClusterMonitor,
         view: &ClusterView,
-        decide: impl FnOnce(&Situation<'_>) -> T,
+        decide: impl FnOnce(&RecoverySituation<'_>) -> T,
     ) -> Result<T> {
         let snapshots = self.snapshots.restorable(monitor.name()).await?;
         let program = self.monitor.clusters.get(monitor.name());
         let program = program.as_deref().unwrap_or(monitor);
         Ok(in_situation(
-            (program, monitor),
-            (view, self.core.now()),
+            program,
+            monitor,
+            view,
+            self.core.now(),
             &snapshots,
             decide,
         ))
@@ -132,16 +144,16 @@ impl Plans {
     ) -> Result<Plan> {
         let mut ended: Vec<Plan> = self.table.newest(monitor.name(), RECENT_PLANS).await?;
         ended.retain(|plan| plan.state.is_final());
-        let planned = self.with_situation(monitor, view, |situation| {
-            recovery::plan(
-                goal,
-                &Situation {
-                    ended_plans: &ended,
-                    ..*situation
-                },
-            )
-        });
-        let mut plan = planned
+        let mut plan = self
+            .with_situation(monitor, view, |situation| {
+                recovery::plan(
+                    goal,
+                    &RecoverySituation {
+                        ended_plans: &ended,
+                        ..*situation
+                    },
+                )
+            })
             .await?
             .map_err(|checks| ControlError::Refused { checks })?;
         for warning in self.endings(&plan) {
@@ -153,7 +165,7 @@ impl Plans {
             return Ok(plan);
         }
         // Quorate sends its credential to these addresses.
-        let is_known = |address: &str| view.members.iter().any(|it| it.is_at(address));
+        let is_known = |address: &str| view.members.iter().any(|member| member.is_at(address));
         for entry in goal.with() {
             let address = entry
                 .split_once('=')
@@ -264,16 +276,14 @@ impl Plans {
                 let requester = run.requester.lock().await;
                 let entry = draft(
                     Some(operator),
-                    "plan_cancelled",
+                    AuditAction::PlanCancelled,
                     &other,
                     "cancelled for a recovery.",
                 );
-                let ending = (
-                    PlanState::Cancelled,
-                    "A recovery has cancelled it.".to_owned(),
-                );
+                let outcome = "A recovery has cancelled it.".to_owned();
                 if self.is_open(&other.id) {
-                    self.end(&run, &requester, ending, Some(entry)).await?;
+                    self.end(&run, &requester, PlanState::Cancelled, outcome, Some(entry))
+                        .await?;
                 }
             }
         }
@@ -314,7 +324,7 @@ impl Plans {
         content: impl Stream<Item = io::Result<B>> + Send + Unpin,
     ) -> Result<()> {
         let found = self.snapshots.snapshot_table.by_id(id).await?;
-        let found = found.filter(|it| self.monitor.sees(operator, &it.cluster));
+        let found = found.filter(|plan| self.monitor.sees(operator, &plan.cluster));
         let snapshot = found.ok_or_else(|| ControlError::not_found("snapshot", id))?;
         self.require_recover(operator, &snapshot.cluster).await?;
         let waits = |plan: &Plan| {
@@ -326,7 +336,10 @@ impl Plans {
                     ..
                 })
             ) && plan.state.is_active()
-                && plan.recovery.as_ref().is_some_and(|it| it.source == id)
+                && plan
+                    .recovery
+                    .as_ref()
+                    .is_some_and(|recovery| recovery.source == id)
         };
         let plan = self
             .open(operator)
@@ -340,7 +353,7 @@ impl Plans {
             seen: serde_json::json!({"snapshot": id, "sha256": snapshot.sha256}),
             ..draft(
                 Some(operator),
-                "snapshot_uploaded",
+                AuditAction::SnapshotUploaded,
                 &plan,
                 "an upload of the decrypted snapshot begins.",
             )
@@ -353,10 +366,10 @@ impl Plans {
     }
 
     pub(super) fn remove_staged(&self) {
-        let open: Vec<Plan> = self.open.lock().values().map(|it| it.plan()).collect();
+        let open: Vec<Plan> = self.open.lock().values().map(|run| run.plan()).collect();
         let sources = open
             .into_iter()
-            .filter_map(|it| Some((it.cluster, it.recovery?.source)));
+            .filter_map(|plan| Some((plan.cluster, plan.recovery?.source)));
         self.snapshots.remove_staged(&sources.collect::<Vec<_>>());
     }
 }

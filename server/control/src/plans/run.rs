@@ -6,21 +6,24 @@ use std::{sync::Arc, time::Duration};
 use quorate_audit_log::Draft;
 use quorate_domain::{
     plan,
-    plan::{Evidence, Next, StepChange},
+    plan::{Next, StepChange, StepEvidence, Work},
 };
 use quorate_model::{
-    AuthMethod, Change, ChangeState, ClusterView, Expectation, Goal, Maintenance, MaintenanceEnd,
-    NodeProbe, Plan, PlanState, PlanStep, PlanStepKind, RecoveryStep, StepState, StopReason, Task,
-    Timestamp, Verb, WaitReason,
+    Action, AuthMethod, Change, ChangeState, ClusterView, Expectation, Goal, Maintenance,
+    MaintenanceEnd, MaintenanceRequest, MaintenanceTarget, MemberId, NodeProbe, PartOf, Plan,
+    PlanState, PlanStep, PlanStepKind, RecoveryStep, StepState, StopReason, Task, Timestamp, Verb,
+    WaitReason, audit::AuditAction,
 };
 
 use super::{
     PlanRun, Plans, draft,
-    maintenance::{MAX_FAILED_TRANSFERS, is_failed_transfer},
+    maintenance::{LONGEST_MS, MAX_FAILED_TRANSFERS, SHORTEST_MS, is_failed_transfer},
     permissions,
-    start::{change_key, holder, reserving_step},
 };
-use crate::{ControlError, Operator, Result, approvals::Requester, monitor::ClusterMonitor};
+use crate::{
+    ChangeParameters, ControlError, Operator, Result, approvals::Requester,
+    changes::actions::Mandate, monitor::ClusterMonitor,
+};
 
 const CHECK_EVERY: Duration = Duration::from_millis(300);
 /// The pause after an error, such as a refused change.
@@ -28,7 +31,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(3);
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 
 /// What was read for one decision.
-pub(super) struct Facts {
+pub(super) struct StepFacts {
     monitor: Arc<ClusterMonitor>,
     pub(super) view: ClusterView,
     pub(super) change: Option<StepChange>,
@@ -39,13 +42,13 @@ pub(super) struct Facts {
     not_allowed: Vec<String>,
 }
 
-impl Facts {
-    pub(super) fn with<T>(&self, decide: impl FnOnce(&Evidence<'_>) -> T) -> T {
-        self.monitor.with_fleet(|fleet| {
-            decide(&Evidence {
+impl StepFacts {
+    pub(super) fn with<T>(&self, decide: impl FnOnce(&StepEvidence<'_>) -> T) -> T {
+        self.monitor.with_group_table(|group_table| {
+            decide(&StepEvidence {
                 view: &self.view,
                 registration: &self.monitor.registration(),
-                fleet,
+                group_table,
                 change: self.change.as_ref(),
                 maintenance: self.maintenance.as_ref(),
                 is_listening: self.is_listening,
@@ -94,7 +97,8 @@ impl Plans {
             return Ok(CHECK_EVERY * 3);
         }
         self.apply_approval_rules(run, &requester).await?;
-        let (before, operator) = (run.plan(), requester.operator());
+        let before = run.plan();
+        let operator = requester.operator();
         if !before.state.is_active() {
             return Ok(CHECK_EVERY * 3);
         }
@@ -123,7 +127,7 @@ impl Plans {
                 }
                 _ => String::new(),
             };
-            self.end(run, &requester, (PlanState::Stopped, outcome), None)
+            self.end(run, &requester, PlanState::Stopped, outcome, None)
                 .await?;
             return Ok(Duration::ZERO);
         };
@@ -149,7 +153,8 @@ impl Plans {
         if let Next::Start(work) = &next
             && let Err(error) = self.start(&mut plan, work, &facts.view, &operator).await
         {
-            (next, pause) = (after_refusal(&mut plan, &error, now), RETRY_AFTER);
+            next = after_refusal(&mut plan, &error, now);
+            pause = RETRY_AFTER;
         }
         facts.with(|evidence| plan::advance(&mut plan, &next, evidence, now));
         let entry = entry_for(&next, &before, &plan, facts.change.as_ref());
@@ -163,7 +168,7 @@ impl Plans {
 
     /// `None` if the cluster is no longer configured. Links the step to work that it had started just
     /// before Quorate stopped.
-    pub(super) async fn read_facts(&self, plan: &mut Plan) -> Result<Option<Facts>> {
+    pub(super) async fn read_facts(&self, plan: &mut Plan) -> Result<Option<StepFacts>> {
         let at = plan
             .current()
             .map_or(plan.steps.len().saturating_sub(1), |(at, _)| at);
@@ -216,10 +221,12 @@ impl Plans {
             _ => false,
         };
         let probes = super::recovery::probes(plan, &monitor).await;
-        let mut source = plan.recovery.iter().map(|it| &it.source);
-        let has_upload = source.any(|it| self.snapshots.has_upload(&plan.cluster, it));
+        let has_upload = plan
+            .recovery
+            .as_ref()
+            .is_some_and(|recovery| self.snapshots.has_upload(&plan.cluster, &recovery.source));
         let view = monitor.with_work_of_groups(self.monitor.fresh(&monitor).await);
-        Ok(Some(Facts {
+        Ok(Some(StepFacts {
             not_allowed: not_allowed(plan, &monitor),
             monitor,
             view,
@@ -233,7 +240,8 @@ impl Plans {
 
     async fn is_still_permitted(&self, plan: &Plan, operator: &Operator) -> Result<bool> {
         let scope = self.monitor.scope(&plan.cluster);
-        let (access, scope) = (&self.changes.access, scope.get());
+        let access = &self.changes.access;
+        let scope = scope.get();
         for permission in permissions(plan) {
             if !access
                 .has_permission(operator, permission, Some(scope))
@@ -242,7 +250,7 @@ impl Plans {
                 return Ok(false);
             }
         }
-        for approval in plan.approvals.iter().flat_map(|it| &it.given) {
+        for approval in plan.approvals.iter().flat_map(|approvals| &approvals.given) {
             if !access.may_still_approve(&approval.by, scope).await? {
                 return Ok(false);
             }
@@ -255,14 +263,16 @@ impl Plans {
         &self,
         run: &PlanRun,
         requester: &Requester,
-        (state, outcome): (PlanState, String),
+        state: PlanState,
+        outcome: String,
         by: Option<Draft>,
     ) -> Result<Plan> {
         let mut plan = run.plan();
         plan.is_withdrawn = by
             .as_ref()
-            .is_some_and(|it| it.action == super::policies::WITHDRAWN);
-        let entry = |plan: &Plan| by.or_else(|| Some(draft(None, "plan_ended", plan, &outcome)));
+            .is_some_and(|draft| draft.has_action(AuditAction::PlanWithdrawn));
+        let entry =
+            |plan: &Plan| by.or_else(|| Some(draft(None, AuditAction::PlanEnded, plan, &outcome)));
         self.end_as(run, requester, plan, state, outcome.clone(), entry)
             .await
     }
@@ -285,7 +295,7 @@ impl Plans {
             let is_accepted = change
                 .steps
                 .first()
-                .is_some_and(|it| it.state == StepState::Done);
+                .is_some_and(|step| step.state == StepState::Done);
             // It must not be sent after the end, and a wait for a new member would last an hour.
             if !change.state.is_final()
                 && (!is_accepted || change.action.verb() == Verb::AddLearner)
@@ -293,7 +303,7 @@ impl Plans {
                 self.changes.cancel_wait(id).await?;
             }
         }
-        let end = |evidence: Option<&Evidence<'_>>| {
+        let end = |evidence: Option<&StepEvidence<'_>>| {
             plan::end(&mut plan, state, outcome, evidence, self.core.now());
         };
         match facts.as_ref().filter(|_| has_way_on) {
@@ -304,7 +314,10 @@ impl Plans {
             .await?;
         // The client releases it when its command has returned.
         let is_claimed = plan.current().is_some_and(|(_, step)| step.claimed);
-        if let Some(own) = facts.and_then(|it| it.maintenance).filter(|_| !is_claimed) {
+        if let Some(own) = facts
+            .and_then(|facts| facts.maintenance)
+            .filter(|_| !is_claimed)
+        {
             self.maintenance
                 .release(None, &own.id, MaintenanceEnd::default())
                 .await?;
@@ -313,10 +326,11 @@ impl Plans {
     }
 }
 
-/// See [`Evidence::not_allowed`].
+/// See [`StepEvidence::not_allowed`].
 fn not_allowed(plan: &Plan, monitor: &ClusterMonitor) -> Vec<String> {
-    let retired = plan.recovery.iter().flat_map(|recovery| &recovery.retired);
-    retired
+    plan.recovery
+        .iter()
+        .flat_map(|recovery| &recovery.retired)
         .flat_map(|member| member.api_address.iter().chain([&member.address]))
         .map(|address| address.trim_end_matches('/'))
         .chain(
@@ -386,15 +400,15 @@ fn entry_for(
             .unwrap_or_default()
     };
     match (next, before.current()) {
-        _ if plan.state.is_final() => Some(draft(None, "plan_ended", plan, &text())),
-        (Next::Pause(_), _) => Some(draft(None, "plan_paused", plan, &text())),
+        _ if plan.state.is_final() => Some(draft(None, AuditAction::PlanEnded, plan, &text())),
+        (Next::Pause(_), _) => Some(draft(None, AuditAction::PlanPaused, plan, &text())),
         (Next::Reopen(at), _) => {
             let what = format!("step {} is due again.", at + 1);
-            Some(draft(None, "plan_step_reopened", plan, &what))
+            Some(draft(None, AuditAction::PlanStepReopened, plan, &what))
         }
         (Next::Finish(_), Some((at, step))) if step.kind != PlanStepKind::Change => {
             let what = format!("step {} is done: {}.", at + 1, step.text);
-            Some(draft(None, "plan_step_done", before, &what))
+            Some(draft(None, AuditAction::PlanStepDone, before, &what))
         }
         (Next::Finish(_), Some((at, step))) if is_only_observed(step, change) => {
             let what = format!(
@@ -402,7 +416,7 @@ fn entry_for(
                 at + 1,
                 step.text
             );
-            Some(draft(None, "plan_step_done", before, &what))
+            Some(draft(None, AuditAction::PlanStepDone, before, &what))
         }
         _ => None,
     }
@@ -421,13 +435,13 @@ fn is_only_observed(step: &PlanStep, change: Option<&StepChange>) -> bool {
 
 /// What a plan waits for changes often, and the next decision finds it again.
 fn needs_saving(before: &Plan, plan: &Plan) -> bool {
-    let durable = |it: &PlanStep| {
+    let durable = |step: &PlanStep| {
         (
-            it.state,
-            it.started_at,
-            it.attempt,
-            it.change.clone(),
-            it.maintenance.clone(),
+            step.state,
+            step.started_at,
+            step.attempt,
+            step.change.clone(),
+            step.maintenance.clone(),
         )
     };
     before.state != plan.state
@@ -437,4 +451,99 @@ fn needs_saving(before: &Plan, plan: &Plan) -> bool {
             .iter()
             .map(durable)
             .eq(plan.steps.iter().map(durable))
+}
+
+impl Plans {
+    /// Starts the change or the maintenance of a step, under a key that finds it again after a restart.
+    async fn start(
+        &self,
+        plan: &mut Plan,
+        work: &Work,
+        view: &ClusterView,
+        operator: &Operator,
+    ) -> Result<()> {
+        let Some((at, step)) = plan.current() else {
+            return Ok(());
+        };
+        let mut step = step.clone();
+        match work {
+            Work::Change(action) => {
+                let change = self.start_change(plan, at, &step, action, view, operator);
+                step.change = Some(change.await?.id);
+            }
+            Work::Maintenance(member) => {
+                let request = maintenance_request(plan, at, &step, member);
+                let granted = self
+                    .maintenance
+                    .start_for(operator, request, Some(plan.id.clone()));
+                step.maintenance = Some(granted.await?.id);
+            }
+        }
+        plan.steps.splice(at..=at, [step]);
+        Ok(())
+    }
+
+    async fn start_change(
+        &self,
+        plan: &Plan,
+        at: usize,
+        step: &PlanStep,
+        action: &Action,
+        view: &ClusterView,
+        operator: &Operator,
+    ) -> Result<Change> {
+        let request = ChangeParameters {
+            revision: Some(view.revision.clone().unwrap_or_default().0),
+            reason: plan.reason.clone(),
+            ticket: plan.ticket.clone(),
+            idempotency_key: Some(change_key(&plan.id, at, step)),
+            group: step.group.clone(),
+            ..ChangeParameters::default()
+        };
+        let mandate = Mandate {
+            part_of: PartOf::Plan(plan.id.clone()),
+            approvals: plan.approvals.clone(),
+        };
+        self.changes
+            .submit_part(operator, &plan.cluster, action, request, mandate)
+            .await
+    }
+}
+
+fn maintenance_request(
+    plan: &Plan,
+    at: usize,
+    step: &PlanStep,
+    member: &MemberId,
+) -> MaintenanceRequest {
+    MaintenanceRequest {
+        target: MaintenanceTarget::Members {
+            cluster: plan.cluster.clone(),
+            members: vec![member.to_string()],
+        },
+        duration_ms: step.timeout_ms.clamp(SHORTEST_MS, LONGEST_MS),
+        reason: plan.reason.clone(),
+        ticket: plan.ticket.clone(),
+        holder: Some(holder(&plan.id, reserving_step(plan, at).unwrap_or(at))),
+        wait_ms: None,
+        force: false,
+        expect: plan.goal.expect(),
+        boot_id: None,
+    }
+}
+
+/// The step whose maintenance the step `at` uses.
+fn reserving_step(plan: &Plan, at: usize) -> Option<usize> {
+    plan.steps
+        .iter()
+        .take(at + 1)
+        .rposition(|step| step.task == Task::Reserve)
+}
+
+fn holder(plan: &str, step: usize) -> String {
+    format!("{plan}/{}", step + 1)
+}
+
+fn change_key(plan: &str, at: usize, step: &PlanStep) -> String {
+    format!("{}/{}", holder(plan, at), step.attempt)
 }

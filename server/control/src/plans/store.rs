@@ -1,10 +1,10 @@
 //! The rows of plans and of maintenance. Both tables have the same columns.
 
 use quorate_audit_log::Draft;
-use quorate_database::{Query, query, query_as};
-use quorate_model::{ClusterName, Plan};
-use serde::{Serialize, de::DeserializeOwned};
-use serde_json::{Value, json};
+use quorate_database::{Document, Query, query, query_as};
+use quorate_model::{ClusterName, Maintenance, Plan};
+use serde::de::Error as _;
+use serde_json::{Map, Value};
 use sqlx::AssertSqlSafe;
 
 use crate::{
@@ -14,17 +14,24 @@ use crate::{
     secrets,
 };
 
-const PLANS: List = List {
+pub(crate) const PLANS: List = List {
     table: "plans",
     columns: "document",
     condition: "TRUE",
     doing: "reading plans",
 };
-const MAINTENANCE: List = List {
+pub(crate) const MAINTENANCE: List = List {
     table: "maintenance",
     doing: "reading maintenance",
     ..PLANS
 };
+
+#[derive(Clone, Copy)]
+pub(super) enum WorkRow<'a> {
+    Plan(&'a Plan),
+    /// With the cluster that it is listed under.
+    Maintenance(&'a Maintenance, &'a ClusterName),
+}
 
 #[derive(Clone)]
 pub(crate) struct WorkTable {
@@ -48,22 +55,26 @@ impl WorkTable {
     }
 
     /// Writes the audit entry first. If the row then cannot be written, a second entry reports that.
-    pub(super) async fn record_and_save<T: Serialize + Sync>(
+    pub(super) async fn record_and_save(
         &self,
         core: &Core,
         draft: Option<Draft>,
-        (id, cluster, is_open): (&str, &ClusterName, bool),
-        (document, requester): (&T, &Requester),
+        row: WorkRow<'_>,
+        requester: &Requester,
     ) -> Result<()> {
         let recorded = match draft {
             Some(draft) => Some((core.log.append(draft.clone()).await?.seq, draft)),
             None => None,
         };
-        let replace = self.replace(id, cluster, is_open, document, requester);
-        let saved = self
-            .database
-            .execute("saving a plan or a maintenance", replace)
-            .await;
+        let save = async {
+            self.replace(row, requester)?
+                .execute(&self.database.write)
+                .await
+        };
+        let saved = save
+            .await
+            .map(|_| ())
+            .map_err(ControlError::store("saving a plan or a maintenance"));
         if let (Err(error), Some((seq, draft))) = (&saved, recorded) {
             core.record_not_done(draft, seq, error).await;
         }
@@ -77,14 +88,8 @@ impl WorkTable {
         requester: &Requester,
         key: Option<&IdempotencyKey>,
     ) -> Result<()> {
-        let replace = self.replace(
-            &plan.id,
-            &plan.cluster,
-            !plan.state.is_final(),
-            &document_of(plan),
-            requester,
-        );
         let save = async {
+            let replace = self.replace(WorkRow::Plan(plan), requester)?;
             let mut transaction = self.database.begin().await?;
             replace.execute(&mut *transaction).await?;
             if let Some(key) = key {
@@ -97,28 +102,36 @@ impl WorkTable {
         save.await.map_err(ControlError::store("saving a plan"))
     }
 
-    fn replace(
-        &self,
-        id: &str,
-        cluster: &ClusterName,
-        is_open: bool,
-        document: &impl Serialize,
-        requester: &Requester,
-    ) -> Query {
+    fn replace(&self, row: WorkRow<'_>, requester: &Requester) -> sqlx::Result<Query> {
+        let (id, cluster, is_open, document) = match row {
+            WorkRow::Plan(plan) => (
+                &plan.id,
+                &plan.cluster,
+                !plan.state.is_final(),
+                with_checksum(plan),
+            ),
+            WorkRow::Maintenance(maintenance, cluster) => (
+                &maintenance.id,
+                cluster,
+                maintenance.ended_at.is_none(),
+                Document::<Database>::encode(maintenance),
+            ),
+        };
+        let document = document.map_err(|error| sqlx::Error::Encode(error.into()))?;
         let sql = format!(
             "INSERT INTO {} (id, cluster, open, document, requester) VALUES (?1, ?2, ?3, ?4, ?5)
              ON CONFLICT (id) DO UPDATE SET cluster = ?2, open = ?3, document = ?4, requester = ?5",
             self.list.table
         );
-        query(AssertSqlSafe(sql))
+        Ok(query(AssertSqlSafe(sql))
             .bind(id)
             .bind(cluster.as_str())
             .bind(is_open)
-            .bind(Json(document))
-            .bind(Json(requester))
+            .bind(document)
+            .bind(Json(requester)))
     }
 
-    pub(super) async fn by_id<T: DeserializeOwned + Send + 'static>(
+    pub(super) async fn by_id<T: Document<Database> + Send + 'static>(
         &self,
         id: &str,
     ) -> Result<Option<T>> {
@@ -129,7 +142,7 @@ impl WorkTable {
     }
 
     /// Oldest first.
-    pub(super) async fn open<T: DeserializeOwned + Send + 'static>(
+    pub(super) async fn open<T: Document<Database> + Send + 'static>(
         &self,
     ) -> Result<Vec<(T, Requester)>> {
         let table = self.list.table;
@@ -143,52 +156,56 @@ impl WorkTable {
     }
 
     /// Newest first.
-    pub(super) async fn newest<T: DeserializeOwned + Send + 'static>(
+    pub(super) async fn newest<T: Document<Database> + Send + 'static>(
         &self,
         cluster: &ClusterName,
         limit: u32,
     ) -> Result<Vec<T>> {
-        let page = self
+        let page: Page<(Json<T>,)> = self
             .list
-            .page(&self.database, std::slice::from_ref(cluster), None, limit);
-        let page: Page<(Json<T>,)> = page.await?;
+            .page(&self.database, std::slice::from_ref(cluster), None, limit)
+            .await?;
         Ok(page.map(|(Json(document),)| document).items)
     }
 
-    pub(super) async fn page<T: DeserializeOwned + Send + 'static>(
+    pub(super) async fn page<T: Document<Database> + Send + 'static>(
         &self,
         monitor: &Monitor,
         operator: &Operator,
         cluster: Option<&str>,
-        (after, limit): (Option<&str>, u32),
+        after: Option<&str>,
+        limit: u32,
     ) -> Result<Page<T>> {
-        let (list, database) = (self.list, &self.database);
+        let list = self.list;
+        let database = &self.database;
         let clusters = monitor
-            .listed_clusters(operator, cluster, (list, database))
+            .listed_clusters(operator, cluster, list, database)
             .await?;
         let page: Page<(Json<T>,)> = list.page(database, &clusters, after, limit).await?;
         Ok(page.map(|(Json(document),)| document))
     }
 }
 
-/// A plan as it is stored.
-pub(super) fn document_of(plan: &Plan) -> Value {
-    let mut document = json!(plan);
-    let checksum = checksum_of(&document);
-    if let Some(fields) = document.as_object_mut() {
-        fields.insert("checksum".to_owned(), checksum.into());
-    }
-    document
+/// A plan as it is stored: `{"version": 1, "data": …, "checksum": …}`.
+fn with_checksum(plan: &Plan) -> serde_json::Result<String> {
+    let mut stored: Map<String, Value> =
+        serde_json::from_str(&Document::<Database>::encode(plan)?)?;
+    let checksum = stored.get("data").map(checksum_of);
+    stored.insert("checksum".to_owned(), checksum.into());
+    serde_json::to_string(&stored)
 }
 
-/// Whether a stored plan can be read, and is as it was saved.
-pub(crate) fn is_intact_plan(text: &str) -> bool {
-    let Ok(Value::Object(mut fields)) = serde_json::from_str::<Value>(text) else {
-        return false;
-    };
-    let saved = fields.remove("checksum");
-    saved == Some(Value::String(checksum_of(&Value::Object(fields))))
-        && serde_json::from_str::<Plan>(text).is_ok()
+/// Checks that a stored plan can be read, and is as it was saved.
+pub(crate) fn check_plan(text: &str) -> serde_json::Result<()> {
+    <Plan as Document<Database>>::decode(text)?;
+    let stored: Map<String, Value> = serde_json::from_str(text)?;
+    let checksum = stored.get("data").map(checksum_of);
+    if stored.get("checksum").and_then(Value::as_str) != checksum.as_deref() {
+        return Err(serde_json::Error::custom(
+            "the plan does not match its checksum",
+        ));
+    }
+    Ok(())
 }
 
 /// Reveals damage and manual edits. It has no key, so it does not stop an attacker who can write to the store.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use quorate_domain::{plan, text};
 use quorate_model::{
     AuthMethod, Check, ClusterName, ClusterView, Goal, Level, Permission, Plan, PlanRequest,
-    PlanState, ReasonCode, Verb, is_control_or_bidi,
+    PlanState, ReasonCode, Verb, audit::AuditAction, is_control_or_bidi,
 };
 use serde_json::json;
 
@@ -16,12 +16,9 @@ use crate::{
     approvals::{Requester, idempotency::IdempotencyKey},
     auth::step_up::{ProofId, ProtectedAction, add_evidence, steps_of},
     base::{detached, new_id},
-    changes::{actions::request, jobs::audited_state},
+    changes::{actions::request, running::audited_state},
     monitor::{ClusterMonitor, POLL_WAIT},
 };
-
-/// The action of audit entries about refused requests.
-const REFUSAL: &str = "plan";
 
 impl Plans {
     /// Plans again, compares with what the caller saw, records the plan and starts it, unless it needs
@@ -102,9 +99,13 @@ impl Plans {
             .await?;
         let _lease = lease?;
         // Every plan needs at least this.
-        let needed = (Permission::Act(Verb::Transfer), Some(&cluster));
         self.monitor
-            .require_permission(&operator, needed, REFUSAL)
+            .require_permission(
+                &operator,
+                Permission::Act(Verb::Transfer),
+                Some(&cluster),
+                AuditAction::Plan,
+            )
             .await?;
         validate_request(&mut request)?;
         let proposal = match self.proposal_for(&cluster, &request, &operator) {
@@ -159,18 +160,20 @@ impl Plans {
             Some(run) => Some(run.requester.lock().await),
             None => None,
         };
-        if let Some(proposed) = proposal.as_ref().map(|it| it.plan()) {
+        if let Some(proposed) = proposal.as_ref().map(|run| run.plan()) {
             if proposed.state != PlanState::Proposed {
                 return Err(wrong_state(&proposed));
             }
-            (plan.id, plan.command) = (proposed.id, proposed.command);
+            plan.id = proposed.id;
+            plan.command = proposed.command;
         }
         let what = match plan.steps.len() {
             1 => "requested, with 1 step.".to_owned(),
             steps => format!("requested, with {steps} steps."),
         };
-        let mut draft = draft(Some(&operator), "plan_requested", &plan, &what);
-        (draft.reason, draft.seen) = (Some(plan.reason.clone()), seen);
+        let mut draft = draft(Some(&operator), AuditAction::PlanRequested, &plan, &what);
+        draft.reason = Some(plan.reason.clone());
+        draft.seen = seen;
         let steps = steps_of(&plan);
         draft.sent =
             json!({"plan": plan.id, "digest": plan.digest, "goal": plan.goal, "steps": steps});
@@ -205,9 +208,10 @@ impl Plans {
         {
             return Ok(None);
         }
-        let is_meant = |it: &Plan| {
-            (it.state, &it.cluster, &it.group) == (PlanState::Proposed, cluster, &request.group)
-                && (&it.goal, Some(&it.digest)) == (&request.goal, request.digest.as_ref())
+        let is_meant = |plan: &Plan| {
+            (plan.state, &plan.cluster, &plan.group)
+                == (PlanState::Proposed, cluster, &request.group)
+                && (&plan.goal, Some(&plan.digest)) == (&request.goal, request.digest.as_ref())
         };
         match self.all_open().into_iter().find(is_meant) {
             Some(proposal) => self.running(&proposal).map(Some),
@@ -248,8 +252,10 @@ impl Plans {
                 .refused(&operator, &plan.cluster, ControlError::Refused { checks })
                 .await);
         }
-        (plan.id, plan.created_at) = (new_id(), Some(self.core.now()));
-        (plan.reason, plan.ticket) = (request.reason, request.ticket);
+        plan.id = new_id();
+        plan.created_at = Some(self.core.now());
+        plan.reason = request.reason;
+        plan.ticket = request.ticket;
         plan.requested_by = Some(operator.actor.clone());
         self.authorize(plan, requester).await?;
         if plan.state == PlanState::AwaitingApproval {
@@ -280,7 +286,7 @@ impl Plans {
                 moved("The members or the steps are no longer those of the preview.".to_owned())
             }
             // The preview of a recovery is also the runbook for a cluster that needs none.
-            _ if plan.checks.iter().any(|it| it.level == Level::Refuse) => {
+            _ if plan.checks.iter().any(|check| check.level == Level::Refuse) => {
                 Err(ControlError::Refused {
                     checks: plan.checks,
                 })
@@ -303,9 +309,8 @@ impl Plans {
 
     pub(super) async fn require_permissions(&self, operator: &Operator, plan: &Plan) -> Result<()> {
         for permission in permissions(plan) {
-            let needed = (permission, Some(&plan.cluster));
             self.monitor
-                .require_permission(operator, needed, REFUSAL)
+                .require_permission(operator, permission, Some(&plan.cluster), AuditAction::Plan)
                 .await?;
         }
         Ok(())
@@ -316,9 +321,13 @@ impl Plans {
         operator: &Operator,
         cluster: &ClusterName,
     ) -> Result<()> {
-        let needed = (Permission::Act(Verb::Recover), Some(cluster));
         self.monitor
-            .require_permission(operator, needed, REFUSAL)
+            .require_permission(
+                operator,
+                Permission::Act(Verb::Recover),
+                Some(cluster),
+                AuditAction::Plan,
+            )
             .await
     }
 
@@ -329,7 +338,8 @@ impl Plans {
         cluster: &ClusterName,
         error: ControlError,
     ) -> ControlError {
-        let mut draft = quorate_audit_log::Draft::refusal(operator, REFUSAL, error.audit_text());
+        let mut draft =
+            quorate_audit_log::Draft::refusal(operator, AuditAction::Plan, error.audit_text());
         draft.cluster = Some(cluster.clone());
         self.core.refused(draft).await;
         error
@@ -353,10 +363,9 @@ fn validate_request(request: &mut PlanRequest) -> Result<()> {
     request::validate_reason(&mut request.reason, &mut request.ticket)?;
     match request.digest.as_ref().or(request.revision.as_ref()) {
         Some(_)
-            if request
-                .revision
-                .iter()
-                .any(|it| it.len() > 256 || it.contains(is_control_or_bidi)) =>
+            if request.revision.as_ref().is_some_and(|revision| {
+                revision.len() > 256 || revision.contains(is_control_or_bidi)
+            }) =>
         {
             Err(ControlError::invalid(
                 "the revision is not valid",

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use quorate_domain::snapshots::PastSnapshot;
-use quorate_model::{ChangeId, ClusterName, RestoreTest, SnapshotOrigin, Timestamp};
-use quorate_object_storage::{Digest, Manifest, Signature, StoredSnapshot};
+use quorate_model::{ChangeId, ClusterName, CopyState, RestoreTest, SnapshotOrigin, Timestamp};
+use quorate_object_storage::{Digest, Signature, SnapshotManifest, StoredSnapshot};
 use serde::{Deserialize, Serialize};
 
 /// A snapshot that Quorate took, or found in a storage.
@@ -64,22 +64,6 @@ pub struct SnapshotCopy {
     pub failed_at: Option<Timestamp>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum CopyState {
-    /// Not complete yet. Quorate tries again while it has the file.
-    Pending,
-    /// Complete: it was read back after the upload.
-    Stored,
-    /// No longer complete, but the storage may still have parts of it.
-    Deleting,
-    Deleted,
-    /// The storage no longer has it, although Quorate has not deleted it.
-    Missing,
-    /// The storage has something else under its name.
-    Damaged,
-}
-
 impl SnapshotCopy {
     pub(crate) fn pending(storage: String) -> Self {
         Self {
@@ -126,8 +110,8 @@ impl Snapshot {
     }
 
     /// Describes the file on this machine.
-    pub(crate) fn manifest(&self) -> Option<Manifest> {
-        Some(Manifest {
+    pub(crate) fn manifest(&self) -> Option<SnapshotManifest> {
+        Some(SnapshotManifest {
             id: self.id.clone(),
             cluster: self.cluster.to_string(),
             origin: self.origin.clone()?,
@@ -172,7 +156,7 @@ impl Snapshot {
         let mut stored = self
             .copies
             .iter()
-            .filter(|it| it.state == CopyState::Stored)
+            .filter(|copy| copy.state == CopyState::Stored)
             .peekable();
         !self.here && stored.peek().is_some() && stored.all(|copy| copy.unread)
     }
@@ -191,12 +175,5 @@ impl Snapshot {
         if let Some(present) = copies.find(|present| present.storage == copy.storage) {
             *present = copy;
         }
-    }
-}
-
-impl CopyState {
-    #[must_use]
-    pub const fn is_lost(self) -> bool {
-        matches!(self, Self::Missing | Self::Damaged)
     }
 }

@@ -2,55 +2,23 @@
 
 use quorate_audit_log::{Draft, escape};
 use quorate_domain::snapshots::continued_history;
-use quorate_drivers::SnapshotReceipt;
-use quorate_model::{ClusterName, MemberId, Observation, Permission, SnapshotOrigin, Timestamp};
-use serde::Serialize;
+use quorate_driver_api::SnapshotReceipt;
+use quorate_model::{
+    HeldSnapshots, MemberId, Observation, Permission, SnapshotOrigin, audit::AuditAction,
+};
 use serde_json::json;
 
-use crate::{ControlError, Operator, Result, Snapshot, Snapshots, changes::jobs::Job};
+use crate::{ControlError, Operator, Result, Snapshot, Snapshots, changes::running::RunningChange};
 
-const RELEASED: &str = "snapshots_released";
 /// In characters.
 const MAX_REASON: usize = 500;
 
-/// The snapshots of an earlier history, which stay until an administrator releases them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct HeldSnapshots {
-    pub cluster: ClusterName,
-    pub history: String,
-    pub count: u64,
-    /// The ID and the time of the newest one.
-    pub newest: String,
-    pub newest_at: Timestamp,
-}
-
-impl HeldSnapshots {
-    /// `snapshots`: of one cluster, newest first.
-    pub(super) fn of(snapshots: &[Snapshot]) -> Vec<Self> {
-        let present = last_origin(snapshots).map(|origin| origin.history.as_str());
-        let mut all: Vec<Self> = Vec::new();
-        for snapshot in snapshots.iter().filter(|it| it.exists() && !it.released) {
-            let Some(history) = snapshot.history().filter(|it| Some(*it) != present) else {
-                continue;
-            };
-            match all.iter_mut().find(|held| held.history == history) {
-                Some(held) => held.count += 1,
-                None => all.push(Self {
-                    cluster: snapshot.cluster.clone(),
-                    history: history.to_owned(),
-                    count: 1,
-                    newest: snapshot.id.clone(),
-                    newest_at: snapshot.at,
-                }),
-            }
-        }
-        all
-    }
-}
-
 /// Of the snapshot that was taken last. `snapshots`: of one cluster, newest first.
 fn last_origin(snapshots: &[Snapshot]) -> Option<&SnapshotOrigin> {
-    let origins = snapshots.iter().rev().filter_map(|it| it.origin.as_ref());
+    let origins = snapshots
+        .iter()
+        .rev()
+        .filter_map(|snapshot| snapshot.origin.as_ref());
     origins.max_by_key(|origin| origin.sequence)
 }
 
@@ -59,8 +27,10 @@ fn recovery_command(
     observation: Option<&Observation>,
     receipt: &SnapshotReceipt,
 ) -> Option<(MemberId, Vec<String>)> {
-    let nodes = observation.iter().flat_map(|it| &it.nodes);
-    let commands = nodes.filter_map(|it| Some((&it.id, &it.says.as_ref()?.recovery_command)));
+    let nodes = observation
+        .iter()
+        .flat_map(|observation| &observation.nodes);
+    let commands = nodes.filter_map(|node| Some((&node.id, &node.says.as_ref()?.recovery_command)));
     let published = commands.filter(|(_, command)| !command.is_empty());
     let (id, command) = published.min_by_key(|(id, _)| Some(&id.0) != receipt.member.as_ref())?;
     Some((id.clone(), command.clone()))
@@ -70,22 +40,28 @@ impl Snapshots {
     /// The origin of a new snapshot, and whether it ends a history with earlier ones.
     pub(super) async fn origin(
         &self,
-        job: &Job,
+        running: &RunningChange,
         receipt: &SnapshotReceipt,
     ) -> Result<(SnapshotOrigin, bool)> {
-        let members = quorate_domain::recovery::members(&job.monitor.view(job.now()));
+        let members = quorate_domain::recovery::members(&running.monitor.view(running.now()));
         let mut origin = {
-            let state = job.monitor.state.read();
-            let mut nodes = state.observation.iter().flat_map(|it| &it.nodes);
+            let state = running.monitor.state.read();
+            let mut nodes = state
+                .observation
+                .iter()
+                .flat_map(|observation| &observation.nodes);
             let node = nodes.find(|node| Some(&node.id.0) == receipt.member.as_ref());
             let version = node.and_then(|node| node.says.as_ref()?.version.clone());
-            let common = state.observation.as_ref().and_then(|it| it.version.clone());
+            let common = state
+                .observation
+                .as_ref()
+                .and_then(|observation| observation.version.clone());
             SnapshotOrigin {
-                kind: Some(job.monitor.registration().kind),
-                cluster_id: state.memory.history.cluster_id.clone(),
-                history: job.id.0.clone(),
-                sequence: u64::try_from(job.now().unix_ms()).unwrap_or(0),
-                history_changed_at: state.memory.history.changed_at(),
+                kind: Some(running.monitor.registration().kind),
+                cluster_id: state.memory.lineage.cluster_id.clone(),
+                history: running.id.0.clone(),
+                sequence: u64::try_from(running.now().unix_ms()).unwrap_or(0),
+                history_changed_at: state.memory.lineage.changed_at(),
                 version: version.or(common),
                 seal: receipt.seal.clone(),
                 seal_threshold: receipt.seal_threshold,
@@ -94,7 +70,10 @@ impl Snapshots {
                 recovery_command: recovery_command(state.observation.as_ref(), receipt),
             }
         };
-        let earlier = self.snapshot_table.of_cluster(job.monitor.name()).await?;
+        let earlier = self
+            .snapshot_table
+            .of_cluster(running.monitor.name())
+            .await?;
         let Some(previous) = last_origin(&earlier) else {
             return Ok((origin, false));
         };
@@ -102,12 +81,12 @@ impl Snapshots {
         // The index of a snapshot that a restart has interrupted is unknown.
         let known = earlier
             .iter()
-            .filter_map(|it| it.origin.as_ref().zip(it.index));
-        let known = known.filter(|(it, _)| it.history == previous.history);
+            .filter_map(|snapshot| snapshot.origin.as_ref().zip(snapshot.index));
+        let known = known.filter(|(origin, _)| origin.history == previous.history);
         let index = known
-            .max_by_key(|(it, _)| it.sequence)
+            .max_by_key(|(origin, _)| origin.sequence)
             .map(|(_, index)| index);
-        let continued = continued_history((previous, index), (&origin, receipt.index));
+        let continued = continued_history(previous, index, &origin, receipt.index);
         if let Some(history) = continued {
             history.clone_into(&mut origin.history);
         }
@@ -131,14 +110,19 @@ impl Snapshots {
     pub async fn release(
         &self,
         operator: &Operator,
-        (cluster, history): (&str, &str),
+        cluster: &str,
+        history: &str,
         reason: &str,
     ) -> Result<HeldSnapshots> {
         let monitor = self.monitor.visible(operator, cluster)?;
-        let needed = (Permission::ReleaseSnapshots, Some(monitor.name()));
-        let permitted = self.monitor.require_permission(operator, needed, RELEASED);
+        let permitted = self.monitor.require_permission(
+            operator,
+            Permission::ReleaseSnapshots,
+            Some(monitor.name()),
+            AuditAction::SnapshotsReleased,
+        );
         permitted.await?;
-        let held = HeldSnapshots::of(&self.snapshot_table.of_cluster(monitor.name()).await?);
+        let held = held_snapshots(&self.snapshot_table.of_cluster(monitor.name()).await?);
         let held = held.into_iter().find(|held| held.history == history);
         let held = held.ok_or_else(|| ControlError::not_found("earlier history", history))?;
         let reason = reason.trim();
@@ -149,15 +133,44 @@ impl Snapshots {
         escape::readable("reason", reason, MAX_REASON)?;
         let text =
             format!("Released the snapshots of an earlier history of {cluster} for deletion.");
-        let mut draft = Draft::access(operator, RELEASED, text);
+        let mut draft = Draft::access(operator, AuditAction::SnapshotsReleased, text);
         draft.cluster = Some(monitor.name().clone());
         draft.reason = Some(reason.to_owned());
         draft.sent = json!({ "history": history, "snapshots": held.count });
-        let (table, name) = (self.snapshot_table.clone(), monitor.name().clone());
+        let table = self.snapshot_table.clone();
+        let name = monitor.name().clone();
         let history = history.to_owned();
         let act = async move { table.release(&name, &history).await };
         self.core.recorded(draft, act).await?;
         self.update_status(&monitor).await?;
         Ok(held)
     }
+}
+
+/// `snapshots`: of one cluster, newest first.
+pub(super) fn held_snapshots(snapshots: &[Snapshot]) -> Vec<HeldSnapshots> {
+    let present = last_origin(snapshots).map(|origin| origin.history.as_str());
+    let mut all: Vec<HeldSnapshots> = Vec::new();
+    for snapshot in snapshots
+        .iter()
+        .filter(|snapshot| snapshot.exists() && !snapshot.released)
+    {
+        let Some(history) = snapshot
+            .history()
+            .filter(|history| Some(*history) != present)
+        else {
+            continue;
+        };
+        match all.iter_mut().find(|held| held.history == history) {
+            Some(held) => held.count += 1,
+            None => all.push(HeldSnapshots {
+                cluster: snapshot.cluster.clone(),
+                history: history.to_owned(),
+                count: 1,
+                newest: snapshot.id.clone(),
+                newest_at: snapshot.at,
+            }),
+        }
+    }
+    all
 }

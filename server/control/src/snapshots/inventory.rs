@@ -6,7 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::StreamExt as _;
 use quorate_audit_log::{Draft, signing_keys};
 use quorate_audit_verify::note::VerifierKey;
-use quorate_model::{ClusterName, Timestamp, audit::Outcome};
+use quorate_model::{
+    ClusterName, CopyState, Timestamp,
+    audit::{AuditAction, Outcome},
+};
 use quorate_object_storage::{
     Digest, Signature, SnapshotName, Storage, StorageError, StorageSettings, StoredSnapshot,
 };
@@ -14,7 +17,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use super::Rules;
-use crate::{CopyState, Result, Snapshot, SnapshotCopy, Snapshots};
+use crate::{Result, Snapshot, SnapshotCopy, Snapshots};
 
 /// Manifests that are read at the same time.
 const PARALLEL_READS: usize = 8;
@@ -66,7 +69,8 @@ impl Snapshots {
             let listed = storage.snapshots(Some(cluster.as_str())).await?;
             Ok::<_, StorageError>((storage, listed))
         };
-        let (listing, key) = (listing.await, (cluster.clone(), settings.name.clone()));
+        let listing = listing.await;
+        let key = (cluster.clone(), settings.name.clone());
         let (storage, listed) = match listing {
             Ok(listing) => listing,
             Err(error) => {
@@ -83,7 +87,7 @@ impl Snapshots {
             reading,
         };
         let mut differences = inventory.compare(&rows, &listed).await;
-        let keep = rules.plan.keep_rules(rules.scope.get(), inventory.name);
+        let keep = rules.settings.keep_rules(rules.scope.get(), inventory.name);
         inventory.add_missing(&rows, &listed, keep.is_empty(), &mut differences);
         let table = &self.snapshot_table;
         for found in std::mem::take(&mut differences.found) {
@@ -110,17 +114,26 @@ impl Snapshots {
         let lost = differences
             .copies
             .iter()
-            .filter(|it| it.1.state != CopyState::Stored);
+            .filter(|(_, copy)| copy.state != CopyState::Stored);
         let lost: Vec<&str> = lost.map(|(id, _)| *id).collect();
-        let found: Vec<&str> = differences.found.iter().map(|it| it.id.as_str()).collect();
+        let found: Vec<&str> = differences
+            .found
+            .iter()
+            .map(|snapshot| snapshot.id.as_str())
+            .collect();
         for (action, ids, what, outcome) in [
             (
-                "snapshots_lost",
+                AuditAction::SnapshotsLost,
                 lost,
                 "missing or damaged",
                 Outcome::Failed,
             ),
-            ("snapshots_found", found, "newly found", Outcome::Succeeded),
+            (
+                AuditAction::SnapshotsFound,
+                found,
+                "newly found",
+                Outcome::Succeeded,
+            ),
         ] {
             if ids.is_empty() {
                 continue;
@@ -143,17 +156,19 @@ impl Inventory<'_> {
         rows: &'a [Snapshot],
         listed: &BTreeMap<SnapshotName, String>,
     ) -> Differences<'a> {
-        let rows: BTreeMap<&str, &Snapshot> = rows.iter().map(|it| (it.id.as_str(), it)).collect();
+        let rows: BTreeMap<&str, &Snapshot> =
+            rows.iter().map(|row| (row.id.as_str(), row)).collect();
         let mut reads = Vec::new();
         for (name, fingerprint) in listed {
             let row = rows.get(name.id.as_str()).copied();
             let copy = row.and_then(|row| row.copy(self.name));
             let is_foreign = row.is_some_and(|row| row.foreign);
             let fingerprint = self.with_keys(fingerprint, is_foreign);
-            let is_unchanged = copy.is_some_and(|it| it.fingerprint.as_ref() == Some(&fingerprint));
+            let is_unchanged =
+                copy.is_some_and(|copy| copy.fingerprint.as_ref() == Some(&fingerprint));
             let is_due = self.reading == Reading::AlsoUnread
                 && !is_foreign
-                && copy.is_some_and(|it| it.unread);
+                && copy.is_some_and(|copy| copy.unread);
             if (is_due || !is_unchanged) && Uuid::try_parse(&name.id).is_ok() {
                 reads.push(async move { (name, row, self.read(name, row).await) });
             }
@@ -263,7 +278,7 @@ impl Inventory<'_> {
             .iter()
             .filter_map(|row| Some((row, row.copy(self.name)?)));
         let copies =
-            copies.filter(|it| matches!(it.1.state, CopyState::Stored | CopyState::Damaged));
+            copies.filter(|(_, copy)| matches!(copy.state, CopyState::Stored | CopyState::Damaged));
         let (present, absent): (Vec<_>, Vec<_>) =
             copies.partition(|(row, _)| listed.contains(row.id.as_str()));
         // One that was stored a moment ago does not show that the storage has kept anything.
@@ -272,7 +287,7 @@ impl Inventory<'_> {
             .filter(|(row, copy)| !row.foreign && copy.fingerprint.is_some());
         let oldest_kept = kept.map(|(row, _)| &row.id).min();
         for (row, copy) in absent {
-            let is_expired = expires_itself && oldest_kept.is_some_and(|it| row.id < *it);
+            let is_expired = expires_itself && oldest_kept.is_some_and(|oldest| row.id < *oldest);
             if row.foreign {
                 differences.gone.push(&row.id);
             } else if is_expired {

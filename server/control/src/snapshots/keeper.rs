@@ -5,18 +5,18 @@ use std::{path::PathBuf, sync::Arc};
 use async_trait::async_trait;
 use quorate_database::free_bytes;
 use quorate_domain::text::{grouped, listed, size};
-use quorate_drivers::{Exchange, SnapshotReceipt, SnapshotTarget};
+use quorate_driver_api::{Exchange, SnapshotReceipt, SnapshotTarget};
 use quorate_object_storage::Digest;
 
 use super::{
-    Occasion, copies::describe_copies, digest, plan::distinct_names, schedules::schedule_of,
+    Occasion, copies::describe_copies, digest, schedules::schedule_of, settings::distinct_names,
 };
 use crate::{
     ControlError, Result, Snapshot, SnapshotCopy, Snapshots,
     auth::Scope,
     changes::{
         SnapshotKeeper,
-        jobs::{Ending, Job},
+        running::{Ending, RunningChange},
     },
     monitor::ClusterMonitor,
 };
@@ -35,7 +35,7 @@ impl SnapshotKeeper for Snapshots {
             return Err(ControlError::invalid(problem, "Leave out the storage."));
         }
         let scope = monitor.scope();
-        self.plan.get().check_storage(names, scope.get())?;
+        self.settings.get().check_storage(names, scope.get())?;
         if self.local.needs_storage()
             && !monitor.keeps_snapshots()
             && self.storages(scope.get(), Some(names)).is_empty()
@@ -52,38 +52,44 @@ impl SnapshotKeeper for Snapshots {
     }
 
     fn storages(&self, cluster: Scope<'_>, requested: Option<&[String]>) -> Vec<String> {
-        let plan = self.plan.get();
-        let mut names = requested.map_or_else(|| plan.storages_of(cluster), distinct_names);
+        let settings = self.settings.get();
+        let mut names = requested.map_or_else(|| settings.storages_of(cluster), distinct_names);
         if names.is_empty() && self.local.needs_storage() {
-            names.extend(plan.storages_for(cluster).next().map(|it| it.name.clone()));
+            names.extend(
+                settings
+                    .storages_for(cluster)
+                    .next()
+                    .map(|storage| storage.name.clone()),
+            );
         }
         names
     }
 
     fn keys(&self, cluster: Scope<'_>) -> Vec<String> {
-        self.plan.get().encrypt_to(cluster)
+        self.settings.get().encrypt_to(cluster)
     }
 
-    fn target(&self, job: &Job) -> SnapshotTarget {
+    fn target(&self, running: &RunningChange) -> SnapshotTarget {
         SnapshotTarget {
             most_bytes: self.local.largest_snapshot(),
             free_bytes,
-            ..SnapshotTarget::new(self.file_of(job))
+            ..SnapshotTarget::new(self.file_of(running))
         }
     }
 
-    async fn content(&self, job: &Job, snapshot: &str) -> Result<PathBuf, String> {
-        self.verified_content(job.monitor.name(), snapshot).await
+    async fn content(&self, running: &RunningChange, snapshot: &str) -> Result<PathBuf, String> {
+        self.verified_content(running.monitor.name(), snapshot)
+            .await
     }
 
     async fn keep(
         &self,
-        job: &Job,
+        running: &RunningChange,
         receipt: SnapshotReceipt,
         exchange: Exchange,
     ) -> Option<Ending> {
         let stored = tokio::select! {
-            stored = self.store_snapshot(job, receipt) => stored,
+            stored = self.store_snapshot(running, receipt) => stored,
             () = self.core.stopping.cancelled() => return None,
         };
         let (snapshot, begins_history) = match stored {
@@ -91,17 +97,19 @@ impl SnapshotKeeper for Snapshots {
             Err(error) => {
                 tracing::error!(%error, "cannot keep a snapshot");
                 // It may be in plain text, and nothing would delete it later.
-                let _may_be_gone = tokio::fs::remove_file(self.file_of(job)).await;
+                let _may_be_gone = tokio::fs::remove_file(self.file_of(running)).await;
                 let text = format!("The snapshot was received but could not be kept: {error}.");
                 return Some(Ending::failed(text, Some(exchange)));
             }
         };
-        if let Err(error) = self.update_status(&job.monitor).await {
+        if let Err(error) = self.update_status(&running.monitor).await {
             tracing::warn!(%error, "cannot read the snapshots of a cluster");
         }
-        let (snapshots, monitor) = (self.clone(), Arc::clone(&job.monitor));
-        job.changes
-            .jobs
+        let snapshots = self.clone();
+        let monitor = Arc::clone(&running.monitor);
+        running
+            .changes
+            .tasks
             .spawn(async move { snapshots.tidy(&monitor, Occasion::NewSnapshot).await });
         let note = if begins_history { NEW_HISTORY } else { "" };
         let mut ending = Ending::succeeded(describe(&snapshot) + note).with(exchange);
@@ -109,8 +117,8 @@ impl SnapshotKeeper for Snapshots {
         Some(ending)
     }
 
-    async fn find_after_restart(&self, job: &Job) -> Option<Ending> {
-        let file = self.file_of(job);
+    async fn find_after_restart(&self, running: &RunningChange) -> Option<Ending> {
+        let file = self.file_of(running);
         match digest(file.clone()).await {
             Ok(Digest { bytes, sha256 }) => {
                 let receipt = SnapshotReceipt {
@@ -119,22 +127,27 @@ impl SnapshotKeeper for Snapshots {
                     sha256: Some(sha256),
                     ..SnapshotReceipt::default()
                 };
-                self.keep(job, receipt, Exchange::default()).await
+                self.keep(running, receipt, Exchange::default()).await
             }
-            Err(_absent) => Some(self.ending_without_file(job).await),
+            Err(_absent) => Some(self.ending_without_file(running).await),
         }
     }
 }
 
 impl Snapshots {
-    fn file_of(&self, job: &Job) -> PathBuf {
-        self.file_named(job.monitor.name(), &job.id.0)
+    fn file_of(&self, running: &RunningChange) -> PathBuf {
+        self.file_named(running.monitor.name(), &running.id.0)
     }
 
     /// The instance that was active before may have stored the snapshot.
-    async fn ending_without_file(&self, job: &Job) -> Ending {
-        let row = self.snapshot_table.by_id(&job.id.0).await.ok().flatten();
-        let Some(stored) = row.filter(|it| !it.here && !it.foreign && it.exists()) else {
+    async fn ending_without_file(&self, running: &RunningChange) -> Ending {
+        let row = self
+            .snapshot_table
+            .by_id(&running.id.0)
+            .await
+            .ok()
+            .flatten();
+        let Some(stored) = row.filter(|row| !row.here && !row.foreign && row.exists()) else {
             let text = "Quorate was restarted while the snapshot was taken. There is no file.";
             return Ending::unknown(text, None);
         };
@@ -147,44 +160,49 @@ impl Snapshots {
     /// Lists, encrypts and copies a snapshot. Also returns whether it ends a history with earlier ones.
     async fn store_snapshot(
         &self,
-        job: &Job,
+        running: &RunningChange,
         receipt: SnapshotReceipt,
     ) -> Result<(Snapshot, bool)> {
         // After a restart, the file may have been encrypted already.
-        let (mut snapshot, begins_history) = match self.snapshot_table.by_id(&job.id.0).await? {
+        let (mut snapshot, begins_history) = match self.snapshot_table.by_id(&running.id.0).await? {
             Some(listed) => (listed, false),
-            None => self.add_row(job, receipt).await?,
+            None => self.add_row(running, receipt).await?,
         };
-        self.encrypt_file(&mut snapshot, &job.snapshot_keys).await?;
+        self.encrypt_file(&mut snapshot, &running.snapshot_keys)
+            .await?;
         self.write_manifest(&snapshot).await;
         let storages = snapshot.copies.iter().map(|copy| copy.storage.as_str());
         let storages: Vec<&str> = storages.collect();
         if !storages.is_empty() {
             let waiting = format!("Storing the snapshot in {}.", listed(&storages));
-            job.edit(|change| change.waiting_for = Some(waiting));
+            running.edit(|change| change.waiting_for = Some(waiting));
         }
         self.store_copies(&mut snapshot).await?;
         Ok((snapshot, begins_history))
     }
 
-    async fn add_row(&self, job: &Job, receipt: SnapshotReceipt) -> Result<(Snapshot, bool)> {
+    async fn add_row(
+        &self,
+        running: &RunningChange,
+        receipt: SnapshotReceipt,
+    ) -> Result<(Snapshot, bool)> {
         let file = receipt.file.clone().filter(|file| file.is_file());
         let (origin, begins_history) = match file {
-            Some(_) => Some(self.origin(job, &receipt).await?),
+            Some(_) => Some(self.origin(running, &receipt).await?),
             None => None,
         }
         .unzip();
-        let change = job.change();
+        let change = running.change();
         let requester = change.as_ref().map(|change| &change.requested_by);
         let schedule = requester.and_then(schedule_of);
         let storage = change.map(|change| change.storage);
         let storage = storage.filter(|_| file.is_some()).unwrap_or_default();
         let snapshot = Snapshot {
-            id: job.id.0.clone(),
-            cluster: job.monitor.name().clone(),
-            change: job.id.clone(),
+            id: running.id.0.clone(),
+            cluster: running.monitor.name().clone(),
+            change: running.id.clone(),
             schedule,
-            at: job.now(),
+            at: running.now(),
             bytes: receipt.bytes,
             sha256: receipt.sha256,
             index: receipt.index,

@@ -9,13 +9,13 @@ use parking_lot::Mutex;
 use quorate_audit_log::{DeletionPermit, Draft, signing_keys};
 use quorate_domain::snapshots::expired;
 use quorate_limits::SNAPSHOT_BYTES;
-use quorate_model::{ClusterName, KeepRule};
+use quorate_model::{ClusterName, CopyState, KeepRule, audit::AuditAction};
 use quorate_object_storage::{Digest, Recipients, SnapshotName, Storage};
 use serde_json::json;
 use uuid::fmt::Hyphenated;
 
-use super::{DIRECTORY, digest, plan::distinct_names};
-use crate::{ControlError, CopyState, Result, Snapshot, Snapshots};
+use super::{DIRECTORY, digest, settings::distinct_names};
+use crate::{ControlError, Result, Snapshot, Snapshots};
 
 /// How long the list shows a snapshot that no longer exists. The audit log has it for longer.
 const LISTED_MS: u64 = 90 * 24 * 3_600_000;
@@ -62,7 +62,9 @@ impl LocalFiles {
     }
 
     pub(super) fn needs_storage(&self) -> bool {
-        self.limits.lock().is_some_and(|it| it.needs_storage)
+        self.limits
+            .lock()
+            .is_some_and(|limits| limits.needs_storage)
     }
 }
 
@@ -109,13 +111,20 @@ impl Snapshots {
     /// so retention never deletes them.
     pub(super) async fn encrypt_unlisted_files(&self) -> Result<()> {
         let files = std::fs::read_dir(self.core.data_dir.join(DIRECTORY));
-        for file in files.into_iter().flatten().flatten().map(|it| it.path()) {
+        for file in files
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
+        {
             let stem = file.file_stem().unwrap_or_default().to_string_lossy();
             let id = stem
                 .get(stem.len().saturating_sub(Hyphenated::LENGTH)..)
                 .unwrap_or_default();
             let mut clusters = self.monitor.clusters.values();
-            let Some(monitor) = clusters.find(|it| self.file_named(it.name(), id) == file) else {
+            let Some(monitor) =
+                clusters.find(|monitor| self.file_named(monitor.name(), id) == file)
+            else {
                 continue;
             };
             let is_running = monitor.running_snapshot.lock().is_some();
@@ -123,7 +132,11 @@ impl Snapshots {
             let is_listed = row.is_some_and(|row| row.file.is_some());
             if !is_running
                 && !is_listed
-                && !self.plan.get().encrypt_to(monitor.scope().get()).is_empty()
+                && !self
+                    .settings
+                    .get()
+                    .encrypt_to(monitor.scope().get())
+                    .is_empty()
             {
                 let content = digest(file.clone())
                     .await
@@ -149,7 +162,7 @@ impl Snapshots {
     ) -> Result<Option<(PathBuf, Digest)>> {
         let failed = |why: String| ControlError::file(file)(std::io::Error::other(why));
         let keys = self
-            .plan
+            .settings
             .get()
             .encrypt_to(self.monitor.scope(cluster).get());
         let all = distinct_names(keys.iter().chain(earlier_keys));
@@ -170,7 +183,7 @@ impl Snapshots {
     /// The file for a download or a copy. `None` also while it is in plain text although it must not be.
     pub(super) fn file_to_hand_out<'a>(&self, snapshot: &'a Snapshot) -> Option<&'a Path> {
         let keys = self
-            .plan
+            .settings
             .get()
             .encrypt_to(self.monitor.scope(&snapshot.cluster).get());
         let is_allowed = snapshot.encrypted.is_some() || keys.is_empty();
@@ -222,7 +235,10 @@ impl Snapshots {
             last: limits.count,
             ..KeepRule::default()
         };
-        let past: Vec<_> = snapshots.iter().filter_map(|it| it.past(None)).collect();
+        let past: Vec<_> = snapshots
+            .iter()
+            .filter_map(|snapshot| snapshot.past(None))
+            .collect();
         let excess = expired(&past, &[("", rule)], limits.bytes, permit.now());
         for snapshot in snapshots.iter().rev() {
             if excess.contains(&snapshot.id.as_str()) {
@@ -255,7 +271,7 @@ impl Snapshots {
             snapshot.cluster,
             snapshot.at.in_words()
         );
-        let mut draft = Draft::console("snapshot_removed", text);
+        let mut draft = Draft::console(AuditAction::SnapshotRemoved, text);
         draft.seen = json!({
             "bytes": snapshot.bytes,
             "sha256": snapshot.sha256,

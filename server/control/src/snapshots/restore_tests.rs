@@ -2,12 +2,14 @@
 
 use quorate_audit_log::{Draft, escape};
 use quorate_domain::{snapshots::last_proof_at, text};
-use quorate_model::{Permission, RestoreTest, RestoreTestStatus, Timestamp, audit::Outcome};
+use quorate_model::{
+    Permission, RestoreTest, RestoreTestStatus, Timestamp,
+    audit::{AuditAction, Outcome},
+};
 use serde_json::json;
 
 use crate::{ControlError, Operator, Result, Snapshot, Snapshots, monitor::ClusterMonitor};
 
-const REPORTED: &str = "restore_test";
 /// In characters.
 const MAX_NAME: usize = 200;
 
@@ -24,19 +26,28 @@ impl Snapshots {
         mut test: RestoreTest,
     ) -> Result<RestoreTest> {
         let monitor = self.monitor.visible(operator, cluster)?;
-        let needed = (Permission::ReportRestoreTest, Some(monitor.name()));
-        let permitted = self.monitor.require_permission(operator, needed, REPORTED);
+        let permitted = self.monitor.require_permission(
+            operator,
+            Permission::ReportRestoreTest,
+            Some(monitor.name()),
+            AuditAction::RestoreTest,
+        );
         permitted.await?;
         test.at = self.core.now();
         test.snapshot_at = self.taken_at(cluster, &test).await?;
         check(cluster, &test)?;
-        let mut draft = Draft::access(operator, REPORTED, text::restore_test_result(&test));
+        let mut draft = Draft::access(
+            operator,
+            AuditAction::RestoreTest,
+            text::restore_test_result(&test),
+        );
         if !test.passed {
             draft.outcome = Some(Outcome::Failed);
         }
         draft.cluster = Some(monitor.name().clone());
         draft.received = json!(test);
-        let (table, row) = (self.snapshot_table.clone(), test.clone());
+        let table = self.snapshot_table.clone();
+        let row = test.clone();
         let act = async move { table.insert_restore_test(&row).await };
         self.core.recorded(draft, act).await?;
         self.update_status(&monitor).await?;
@@ -72,10 +83,11 @@ impl Snapshots {
             return Ok(None);
         };
         let known = self.snapshot_table.by_id(id).await?;
-        let known = known.filter(|it| it.cluster.as_str() == cluster && !it.foreign);
+        let known =
+            known.filter(|snapshot| snapshot.cluster.as_str() == cluster && !snapshot.foreign);
         let past = Timestamp::default()..=test.at;
         let reported = test.snapshot_at.filter(|at| past.contains(at));
-        Ok(known.map(|it| it.at).or(reported))
+        Ok(known.map(|snapshot| snapshot.at).or(reported))
     }
 
     /// `tests`: newest first.
@@ -86,12 +98,17 @@ impl Snapshots {
     ) -> RestoreTestStatus {
         // One from the future was reported while the clock was wrong, and would hide that newer ones are missing.
         let now = self.core.now();
-        let past: Vec<RestoreTest> = tests.iter().filter(|it| it.at <= now).cloned().collect();
-        let (plan, scope) = (self.plan.get(), monitor.scope());
-        let limits = plan.covering(scope.get()).filter_map(|schedule| {
+        let past: Vec<RestoreTest> = tests
+            .iter()
+            .filter(|test| test.at <= now)
+            .cloned()
+            .collect();
+        let settings = self.settings.get();
+        let scope = monitor.scope();
+        let limits = settings.covering(scope.get()).filter_map(|schedule| {
             let within = schedule.restore_test_within_ms?;
             let since = self
-                .plan
+                .settings
                 .get()
                 .tests_required_since(schedule, monitor.name())?;
             Some((last_proof_at(&past, within).unwrap_or(since), within))

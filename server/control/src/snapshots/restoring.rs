@@ -8,12 +8,12 @@ use std::{
 
 use futures::{Stream, StreamExt as _};
 use quorate_audit_log::signing_keys;
-use quorate_model::{ClusterName, RestorableSnapshot};
+use quorate_model::{ClusterName, CopyState, RestorableSnapshot};
 use quorate_object_storage::SnapshotName;
 use tokio::io::AsyncWriteExt as _;
 
 use super::{DIRECTORY, digest};
-use crate::{ControlError, CopyState, Result, Snapshot, Snapshots, base::new_id};
+use crate::{ControlError, Result, Snapshot, Snapshots, base::new_id};
 
 const STAGED: &str = "restore";
 
@@ -24,15 +24,16 @@ impl Snapshots {
         cluster: &ClusterName,
     ) -> Result<Vec<RestorableSnapshot>> {
         let snapshots = self.snapshot_table.of_cluster(cluster).await?;
-        let restorable = |it: Snapshot| {
+        let restorable = |snapshot: Snapshot| {
             Some(RestorableSnapshot {
-                is_encrypted: it.encrypted.is_some() || it.copies.iter().any(|copy| copy.encrypted),
-                sha256: it.sha256?,
-                origin: it.origin?,
-                test: it.restore_test,
-                id: it.id,
-                at: it.at,
-                index: it.index,
+                is_encrypted: snapshot.encrypted.is_some()
+                    || snapshot.copies.iter().any(|copy| copy.encrypted),
+                sha256: snapshot.sha256?,
+                origin: snapshot.origin?,
+                test: snapshot.restore_test,
+                id: snapshot.id,
+                at: snapshot.at,
+                index: snapshot.index,
             })
         };
         let existing = snapshots.into_iter().filter(Snapshot::exists);
@@ -54,8 +55,15 @@ impl Snapshots {
             .map(|(cluster, id)| self.staged_file(cluster, id))
             .collect();
         let files = std::fs::read_dir(self.core.data_dir.join(DIRECTORY));
-        for file in files.into_iter().flatten().flatten().map(|it| it.path()) {
-            if file.extension().is_some_and(|it| it == STAGED)
+        for file in files
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
+        {
+            if file
+                .extension()
+                .is_some_and(|extension| extension == STAGED)
                 && !needed.contains(&file)
                 && let Err(error) = std::fs::remove_file(&file)
             {
@@ -108,14 +116,14 @@ impl Snapshots {
             .by_id(id)
             .await
             .map_err(|error| error.to_string())?;
-        let snapshot = found.filter(|it| it.cluster == *cluster && !it.foreign);
+        let snapshot = found.filter(|snapshot| snapshot.cluster == *cluster && !snapshot.foreign);
         let snapshot = snapshot.ok_or("the snapshot no longer exists")?;
         let staged = self.staged_file(cluster, id);
         for file in snapshot.file.iter().chain([&staged]) {
             if digest(file.clone())
                 .await
                 .ok()
-                .is_some_and(|it| Some(it) == snapshot.content())
+                .is_some_and(|digest| Some(digest) == snapshot.content())
             {
                 return Ok(file.clone());
             }
@@ -125,7 +133,7 @@ impl Snapshots {
         for copy in snapshot
             .copies
             .iter()
-            .filter(|it| it.state == CopyState::Stored && !it.encrypted)
+            .filter(|copy| copy.state == CopyState::Stored && !copy.encrypted)
         {
             match self.download(&snapshot, &copy.storage, &staged).await {
                 Ok(()) => return Ok(staged),
@@ -136,10 +144,11 @@ impl Snapshots {
     }
 
     async fn download(&self, snapshot: &Snapshot, storage: &str, out: &Path) -> Result<(), String> {
-        let (plan, scope) = (self.plan.get(), self.monitor.scope(&snapshot.cluster));
-        let mut storages = plan.storages_for(scope.get());
+        let settings = self.settings.get();
+        let scope = self.monitor.scope(&snapshot.cluster);
+        let mut storages = settings.storages_for(scope.get());
         let settings = storages
-            .find(|it| it.name == storage)
+            .find(|settings| settings.name == storage)
             .ok_or("it is no longer configured")?;
         let manifest = snapshot.manifest().ok_or("the snapshot has no manifest")?;
         let keys = signing_keys::trusted(&self.core.log).await;

@@ -6,12 +6,12 @@ use std::{
 };
 
 use quorate_domain::snapshots::COMPARED_SIZES;
-use quorate_model::{ClusterName, RestoreTest, SnapshotStatus, Timestamp};
-
-use crate::{
-    CopyState, HeldSnapshots, Result, Snapshot, SnapshotSchedule, Snapshots,
-    monitor::ClusterMonitor,
+use quorate_model::{
+    ClusterName, CopyState, HeldSnapshots, RestoreTest, SnapshotStatus, Timestamp,
 };
+
+use super::histories::held_snapshots;
+use crate::{Result, Snapshot, SnapshotSchedule, Snapshots, monitor::ClusterMonitor};
 
 /// A first failure is repeated after a minute, and not worth an alarm.
 const REPORTED_ATTEMPTS: u32 = 2;
@@ -40,15 +40,18 @@ impl Snapshots {
         let mut snapshots = self.snapshot_table.of_cluster(monitor.name()).await?;
         let tests = self.snapshot_table.restore_tests(monitor.name()).await?;
         let test_status = self.restore_test_status(monitor, &tests);
-        let held = HeldSnapshots::of(&snapshots);
+        let held = held_snapshots(&snapshots);
         // One from the future was taken while the clock was wrong, and would hide that newer ones are missing.
         let now = self.core.now();
         snapshots.retain(|snapshot| !snapshot.foreign && snapshot.at <= now);
         let sizes = snapshots
             .iter()
-            .filter_map(|it| it.bytes)
+            .filter_map(|snapshot| snapshot.bytes)
             .take(1 + COMPARED_SIZES);
-        let copies = snapshots.first().into_iter().flat_map(|it| &it.copies);
+        let copies = snapshots
+            .first()
+            .into_iter()
+            .flat_map(|snapshot| &snapshot.copies);
         let stored = copies.filter(|copy| copy.state == CopyState::Stored);
         let mut status = SnapshotStatus {
             sizes: sizes.collect(),
@@ -59,23 +62,28 @@ impl Snapshots {
         add_lost(&snapshots, now, &mut status);
         status.unlisted = self.unlisted_storage(monitor.name(), &snapshots);
         if status.failure.is_none() {
-            let mut storages = self.plan.get().storages_of(monitor.scope().get());
-            let copies = snapshots.first().into_iter().flat_map(|it| &it.copies);
+            let mut storages = self.settings.get().storages_of(monitor.scope().get());
+            let copies = snapshots
+                .first()
+                .into_iter()
+                .flat_map(|snapshot| &snapshot.copies);
             storages.extend(copies.map(|copy| copy.storage.clone()));
-            status.failure = storages.iter().find_map(|it| failed_copy(&snapshots, it));
+            status.failure = storages
+                .iter()
+                .find_map(|storage| failed_copy(&snapshots, storage));
         }
         let rules = self.rules(monitor);
-        let schedules = rules.plan.covering(rules.scope.get());
-        let to_delete = schedules.map(|it| {
+        let schedules = rules.settings.covering(rules.scope.get());
+        let to_delete = schedules.map(|schedule| {
             (
-                it.name.clone(),
-                rules.deleted_by_next_run(it, &snapshots, now),
+                schedule.name.clone(),
+                rules.deleted_by_next_run(schedule, &snapshots, now),
             )
         });
         let summary = Summary {
             recent: snapshots
                 .iter()
-                .filter(|it| it.exists())
+                .filter(|snapshot| snapshot.exists())
                 .take(RECENT)
                 .cloned()
                 .collect(),
@@ -90,7 +98,10 @@ impl Snapshots {
             let memory = &mut monitor.state.write().memory;
             memory.snapshots = status;
             memory.restore_tests = test_status;
-            memory.last_snapshot_at = snapshots.iter().find(|it| it.exists()).map(|it| it.at);
+            memory.last_snapshot_at = snapshots
+                .iter()
+                .find(|snapshot| snapshot.exists())
+                .map(|snapshot| snapshot.at);
         }
         monitor.tick();
         self.core.tick();
@@ -108,7 +119,7 @@ impl Snapshots {
             of == cluster
                 && snapshots
                     .iter()
-                    .any(|it| it.has_copy(storage, CopyState::Stored))
+                    .any(|snapshot| snapshot.has_copy(storage, CopyState::Stored))
         })?;
         Some((storage.clone(), error.clone()))
     }
@@ -119,16 +130,19 @@ impl Snapshots {
         snapshots: &[Snapshot],
         status: &mut SnapshotStatus,
     ) {
-        let plan = self.plan.get();
-        let (now, states) = (self.core.now(), plan.states.lock());
+        let settings = self.settings.get();
+        let now = self.core.now();
+        let states = settings.states.lock();
         let mut limits = Vec::new();
-        for schedule in self.plan.get().covering(monitor.scope().get()) {
+        for schedule in self.settings.get().covering(monitor.scope().get()) {
             let state = states.get(&schedule.name);
             if state.is_some_and(|state| !state.is_paused) {
                 status.next = least(status.next, schedule.timing.next(now));
             }
             let progress = state.and_then(|state| state.progress.get(monitor.name()));
-            let since = progress.map(|it| it.since).filter(|since| *since <= now);
+            let since = progress
+                .map(|progress| progress.since)
+                .filter(|since| *since <= now);
             let good_at = newest_good(snapshots, schedule).max(since);
             limits.extend(good_at.zip(schedule.alert_after_ms));
             let failed = progress.and_then(|progress| progress.failed.as_ref());

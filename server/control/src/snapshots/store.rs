@@ -26,16 +26,17 @@ const SELECT_ONE: &str = "SELECT document, file FROM snapshots WHERE id = ?";
 /// For each cluster.
 const KEPT_RESTORE_TESTS: u32 = 100;
 
-pub(super) type Row = (Json<Snapshot>, Option<String>);
+pub(super) type SnapshotRow = (Json<Snapshot>, Option<String>);
 
 /// The snapshot, with whether its file exists now.
-pub(super) fn with_file(row: Row) -> Snapshot {
+pub(super) fn with_file(row: SnapshotRow) -> Snapshot {
     let mut snapshot = with_path(row);
     snapshot.here = snapshot.file.as_deref().is_some_and(Path::is_file);
     snapshot
 }
 
-fn with_path((Json(mut snapshot), file): Row) -> Snapshot {
+fn with_path(row: SnapshotRow) -> Snapshot {
+    let (Json(mut snapshot), file) = row;
     snapshot.file = file.map(PathBuf::from);
     snapshot
 }
@@ -46,8 +47,8 @@ impl SnapshotTable {
         self.edit_each(
             "adding snapshots",
             snapshots,
-            |it| &it.id,
-            |new, saved| saved.is_none_or(|it| it.foreign).then(|| new.clone()),
+            |snapshot| &snapshot.id,
+            |new, saved| saved.is_none_or(|saved| saved.foreign).then(|| new.clone()),
         )
         .await
     }
@@ -58,9 +59,10 @@ impl SnapshotTable {
         self.edit_each(
             "updating a snapshot",
             one,
-            |it| &it.id,
+            |snapshot| &snapshot.id,
             |new, saved| {
-                let (file, encrypted) = (new.file.clone(), new.encrypted.clone());
+                let file = new.file.clone();
+                let encrypted = new.encrypted.clone();
                 Some(Snapshot {
                     encrypted,
                     file,
@@ -77,13 +79,13 @@ impl SnapshotTable {
         self.edit_each(
             "updating snapshots",
             copies,
-            |it| it.0,
+            |(id, _)| *id,
             |(_, copy), saved| {
                 let mut saved = saved?;
                 match saved
                     .copies
                     .iter_mut()
-                    .find(|it| it.storage == copy.storage)
+                    .find(|known| known.storage == copy.storage)
                 {
                     Some(known) => known.clone_from(copy),
                     None => saved.copies.push(copy.clone()),
@@ -96,11 +98,16 @@ impl SnapshotTable {
 
     pub(crate) async fn release(&self, cluster: &ClusterName, history: &str) -> Result<()> {
         let mut snapshots = self.of_cluster(cluster).await?;
-        snapshots.retain(|it| it.origin.as_ref().is_some_and(|it| it.history == history));
+        snapshots.retain(|snapshot| {
+            snapshot
+                .origin
+                .as_ref()
+                .is_some_and(|origin| origin.history == history)
+        });
         self.edit_each(
             "releasing snapshots",
             &snapshots,
-            |it| &it.id,
+            |snapshot| &snapshot.id,
             |_, saved| {
                 Some(Snapshot {
                     released: true,
@@ -123,27 +130,28 @@ impl SnapshotTable {
         if items.is_empty() {
             return Ok(());
         }
-        let write = async {
-            let mut transaction = self.0.begin().await?;
-            for item in items {
-                let saved = query_as(SELECT_ONE).bind(id(item));
-                let saved = saved.fetch_optional(&mut *transaction).await?;
-                let Some(snapshot) = edit(item, saved.map(with_path)) else {
-                    continue;
-                };
-                query(
+        let write =
+            async {
+                let mut transaction = self.0.begin().await?;
+                for item in items {
+                    let saved = query_as(SELECT_ONE).bind(id(item));
+                    let saved = saved.fetch_optional(&mut *transaction).await?;
+                    let Some(snapshot) = edit(item, saved.map(with_path)) else {
+                        continue;
+                    };
+                    query(
                     "INSERT INTO snapshots (id, cluster, file, document) VALUES (?1, ?2, ?3, ?4)
                      ON CONFLICT (id) DO UPDATE SET cluster = ?2, file = ?3, document = ?4",
                 )
                 .bind(&snapshot.id)
                 .bind(snapshot.cluster.as_str())
-                .bind(snapshot.file.as_ref().map(|it| it.display().to_string()))
+                .bind(snapshot.file.as_ref().map(|file| file.display().to_string()))
                 .bind(Json(&snapshot))
                 .execute(&mut *transaction)
                 .await?;
-            }
-            transaction.commit().await
-        };
+                }
+                transaction.commit().await
+            };
         write.await.map_err(ControlError::store(doing))
     }
 
@@ -204,7 +212,9 @@ impl SnapshotTable {
         let rows = self.0.rows("listing snapshots", snapshots).await?;
         let tests = self.restore_tests(cluster).await?;
         let snapshots = rows.into_iter().map(with_file);
-        Ok(snapshots.map(|it| with_test(it, &tests)).collect())
+        Ok(snapshots
+            .map(|snapshot| with_test(snapshot, &tests))
+            .collect())
     }
 
     /// The snapshots with a file on this machine, newest first.
@@ -236,7 +246,7 @@ impl ScheduleTable {
             .await?;
         Ok(rows
             .into_iter()
-            .map(|(name, Json(it))| (name, it))
+            .map(|(name, Json(state))| (name, state))
             .collect())
     }
 
@@ -255,12 +265,13 @@ impl ScheduleTable {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use quorate_model::CopyState;
+
     use super::*;
-    use crate::CopyState;
 
     #[tokio::test]
     async fn copies_are_updated_independently() {
-        let directory = quorate_test_support::stored::data_directory();
+        let directory = quorate_test_base::stored::data_directory();
         let table = &SnapshotTable(Database::open(directory.path(), None).await.unwrap());
         let pending = |name: &str| SnapshotCopy::pending(name.to_owned());
         let mut expected = Snapshot {

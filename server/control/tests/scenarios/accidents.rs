@@ -7,8 +7,8 @@ use quorate_model::{
     ChangeState, ReasonCode,
     audit::{EntryKind, Outcome},
 };
-use quorate_simulated::{Cluster, Fault};
-use quorate_test_support::wait;
+use quorate_simulated::{Fault, SimulatedCluster};
+use quorate_test_base::wait;
 
 use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, assert_ended, demote, person, promote, remove};
 
@@ -16,7 +16,7 @@ use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, assert_ended, demote, person,
 /// applies it.
 #[tokio::test]
 async fn accident_15_reports_accepted_demote_as_not_applied() {
-    let fixture = Fixture::of(Cluster::healthy(5, 0)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(5, 0)).await;
     fixture.cluster.next_change(Fault::Forget);
     let change = fixture.ask(&fixture.ada, &demote("n3")).await.unwrap();
     fixture.wait_until_sent().await;
@@ -51,7 +51,7 @@ async fn accident_15_reports_accepted_demote_as_not_applied() {
 /// The leader itself is never demoted.
 #[tokio::test]
 async fn accident_15_rejects_leader_demotion() {
-    let fixture = Fixture::of(Cluster::healthy(5, 0)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(5, 0)).await;
     let error = fixture.ask(&fixture.ada, &demote("n1")).await.unwrap_err();
     assert!(
         matches!(&error, ControlError::Refused { checks }
@@ -169,11 +169,12 @@ async fn accident_39_lost_request_ends_unknown() {
 /// Two people decide on the same state; the second is informed about the differences.
 #[tokio::test]
 async fn accident_40_second_concurrent_change_gets_differences() {
-    let fixture = Fixture::of(Cluster::healthy(3, 2)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(3, 2)).await;
     let bob = person("bob", quorate_model::AccessRole::Operator);
     let hers = fixture.decided(&fixture.ada, &promote("n4")).await;
     let his = fixture.decided(&bob, &promote("n5")).await;
-    let (promote_hers, promote_his) = (promote("n4"), promote("n5"));
+    let promote_hers = promote("n4");
+    let promote_his = promote("n5");
     let (first, second) = tokio::join!(
         fixture.submit(&promote_hers, &hers),
         fixture
@@ -200,7 +201,7 @@ async fn accident_40_second_concurrent_change_gets_differences() {
 /// The dialog stays open while somebody else changes the cluster.
 #[tokio::test]
 async fn accident_40_stale_preview_is_rejected_with_differences() {
-    let fixture = Fixture::of(Cluster::healthy(3, 2)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(3, 2)).await;
     let earlier = fixture.decided(&fixture.ada, &promote("n4")).await;
     let revision = fixture.settled().await.revision.unwrap();
     fixture.done(&promote("n5")).await;

@@ -16,7 +16,7 @@ pub struct AccountFixture {
 
 impl AccountFixture {
     pub async fn open() -> Self {
-        let directory = quorate_test_support::stored::data_directory();
+        let directory = quorate_test_base::stored::data_directory();
         let control = Control::offline(directory.path().to_owned()).await.unwrap();
         Self { control, directory }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_control::{ControlError, everywhere};
 use quorate_model::{AccessRole, AuthMethod};
-use quorate_test_support::stored::Part;
+use quorate_test_base::stored::Part;
 
 use crate::{
     account_fixture::{AccountFixture, PASSWORD},
@@ -26,7 +26,7 @@ async fn disabled_account_loses_sessions_for_good() {
     fixture
         .control
         .accounts
-        .disable(&fixture.machine(), "bob", true)
+        .disable(&fixture.machine(), "bob")
         .await
         .unwrap();
     assert!(
@@ -73,7 +73,7 @@ async fn disabled_account_loses_sessions_for_good() {
     fixture
         .control
         .accounts
-        .disable(&fixture.machine(), "bob", false)
+        .enable(&fixture.machine(), "bob")
         .await
         .unwrap();
     assert!(
@@ -90,14 +90,7 @@ async fn last_administrator_cannot_be_removed() {
     let ada = fixture.create_account("ada", AccessRole::Admin).await;
     fixture.create_account("bob", AccessRole::Operator).await;
     let viewer = || everywhere(&[AccessRole::Viewer]);
-    assert!(
-        fixture
-            .control
-            .accounts
-            .disable(&ada, "ada", true)
-            .await
-            .is_err()
-    );
+    assert!(fixture.control.accounts.disable(&ada, "ada").await.is_err());
     assert!(
         fixture
             .control
@@ -137,7 +130,7 @@ async fn last_administrator_cannot_be_removed() {
         fixture
             .control
             .accounts
-            .disable(&fixture.machine(), "bob", true)
+            .disable(&fixture.machine(), "bob")
             .await
             .is_err()
     );
@@ -169,7 +162,7 @@ async fn managing_accounts_and_tokens_requires_administrator() {
                 .create_link(&operator, "ada", None)
                 .await
                 .map(|_| ()),
-            control.accounts.disable(&operator, "ada", true).await,
+            control.accounts.disable(&operator, "ada").await,
             control
                 .accounts
                 .set_grants(&operator, "ada", grants())

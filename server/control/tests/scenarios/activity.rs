@@ -10,8 +10,8 @@ use quorate_model::{
     LaneState::{Healthy, NoQuorum, NotWatched},
     StateSpan, Verdict,
 };
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 
 use crate::{
     fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, promote},
@@ -43,8 +43,10 @@ async fn item(fixture: &Fixture, title: &str) -> ActivityItem {
             .monitor
             .refresh(&fixture.ada, Some(CLUSTER))
             .await;
-        let mut all = items(fixture, &everything()).await.into_iter();
-        all.find(|it| it.title.starts_with(title))
+        items(fixture, &everything())
+            .await
+            .into_iter()
+            .find(|item| item.title.starts_with(title))
     })
     .await
 }
@@ -52,10 +54,8 @@ async fn item(fixture: &Fixture, title: &str) -> ActivityItem {
 async fn lane(fixture: &Fixture) -> Vec<StateSpan> {
     // A state that began in this millisecond has no length yet.
     tokio::time::sleep(Duration::from_millis(5)).await;
-    let (monitor, from) = (
-        &fixture.control.monitor,
-        fixture.control.now().minus_ms(HOUR_MS),
-    );
+    let monitor = &fixture.control.monitor;
+    let from = fixture.control.now().minus_ms(HOUR_MS);
     let overview = monitor
         .activity_overview(&fixture.ada, None, from, None)
         .await;
@@ -63,12 +63,12 @@ async fn lane(fixture: &Fixture) -> Vec<StateSpan> {
 }
 
 fn states(spans: &[StateSpan]) -> Vec<LaneState> {
-    spans.iter().map(|it| it.state).collect()
+    spans.iter().map(|span| span.state).collect()
 }
 
 #[tokio::test]
 async fn lost_quorum_is_one_story_across_a_restart() {
-    let fixture = Fixture::of(Cluster::healthy(3, 0)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(3, 0)).await;
     fixture.cluster.kill("n2");
     fixture.cluster.kill("n3");
     let lost = item(&fixture, "blue lost its quorum").await;
@@ -88,9 +88,14 @@ async fn lost_quorum_is_one_story_across_a_restart() {
     assert_eq!(stopped.title, "Quorate stopped");
     assert!([lost.id, stopped.id, started.id, regained.id].is_sorted());
 
-    let view = fixture.wait_for_view(|it| it.verdict == Verdict::Ok).await;
+    let view = fixture
+        .wait_for_view(|view| view.verdict == Verdict::Ok)
+        .await;
     let spans = lane(&fixture).await;
-    let outage = spans.iter().position(|it| it.state == NoQuorum).unwrap();
+    let outage = spans
+        .iter()
+        .position(|span| span.state == NoQuorum)
+        .unwrap();
     let gap = spans[outage + 1];
     assert_eq!((spans[outage].from, gap.state), (lost.at, NotWatched));
     assert!(gap.from <= stopped.at && started.at <= gap.to, "{spans:#?}");
@@ -101,7 +106,7 @@ async fn lost_quorum_is_one_story_across_a_restart() {
 
 #[tokio::test]
 async fn not_knowing_the_leader_is_no_election() {
-    let fixture = Fixture::of(Cluster::healthy(3, 0)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(3, 0)).await;
     let found = item(&fixture, "Quorate found n1 as leader").await;
     for name in ["n1", "n2", "n3"] {
         fixture.cluster.hide(name);
@@ -120,7 +125,8 @@ async fn not_knowing_the_leader_is_no_election() {
 
 #[tokio::test]
 async fn crash_leaves_a_gap_and_an_event() {
-    let (cluster, directory) = (Cluster::healthy(3, 1), tempfile::tempdir().unwrap());
+    let cluster = SimulatedCluster::healthy(3, 1);
+    let directory = tempfile::tempdir().unwrap();
     let doomed = CrashingServer::new();
     doomed
         .submit_change(directory.path(), &cluster, promote("n4"))
@@ -137,7 +143,7 @@ async fn crash_leaves_a_gap_and_an_event() {
     let gap = spans
         .iter()
         .skip(1)
-        .find(|it| it.state == NotWatched)
+        .find(|span| span.state == NotWatched)
         .unwrap();
     assert_eq!(gap.from, crashed.at);
     assert!(gap.to.since(gap.from) >= 1_000, "{spans:#?}");
@@ -146,9 +152,12 @@ async fn crash_leaves_a_gap_and_an_event() {
 #[tokio::test]
 async fn cluster_that_was_not_configured_has_a_gap() {
     let fixture = Fixture::small().await;
-    fixture.wait_for_view(|it| it.verdict == Verdict::Ok).await;
+    fixture
+        .wait_for_view(|view| view.verdict == Verdict::Ok)
+        .await;
     let (directory, cluster) = fixture.stop().await;
-    let fixture = Fixture::again_with(directory, cluster, |it| it.clusters.clear()).await;
+    let fixture =
+        Fixture::again_with(directory, cluster, |settings| settings.clusters.clear()).await;
     assert!(states(&lane(&fixture).await).ends_with(&[Healthy, NotWatched]));
     let own = ActivityQuery {
         cluster: Some(CLUSTER.to_owned()),
@@ -172,10 +181,11 @@ async fn activity_of_hidden_clusters_is_not_listed() {
             tags: Vec::new(),
         },
     };
-    let (monitor, stranger) = (&fixture.control.monitor, granted("eve", vec![elsewhere]));
+    let monitor = &fixture.control.monitor;
+    let stranger = granted("eve", vec![elsewhere]);
     let listed = monitor.activity(&stranger, &everything()).await.unwrap();
     assert!(
-        listed.items.iter().all(|it| it.cluster.is_none()),
+        listed.items.iter().all(|item| item.cluster.is_none()),
         "{:#?}",
         listed.items
     );
@@ -228,7 +238,7 @@ async fn plan_and_its_changes_are_one_row() {
     plans::complete(&fixture, &plan).await;
     item(&fixture, "Plan “Resize to 5 voters” of blue finished in").await;
     let rows = rows(items(&fixture, &everything()).await);
-    let of_plan: Vec<_> = rows.iter().filter(|it| it.item.plan.is_some()).collect();
+    let of_plan: Vec<_> = rows.iter().filter(|row| row.item.plan.is_some()).collect();
     let [row] = of_plan.as_slice() else {
         panic!("{rows:#?}");
     };
@@ -236,7 +246,10 @@ async fn plan_and_its_changes_are_one_row() {
     let promotions = row
         .parts
         .iter()
-        .filter(|it| it.title.starts_with("ada promoted"));
+        .filter(|part| part.title.starts_with("ada promoted"));
     assert_eq!(promotions.count(), 2, "{row:#?}");
-    assert!(rows.iter().all(|it| it.item.change.is_none()), "{rows:#?}");
+    assert!(
+        rows.iter().all(|row| row.item.change.is_none()),
+        "{rows:#?}"
+    );
 }

@@ -1,25 +1,24 @@
 //! Next steps of issues that need no real backend, followed in the state that produces them.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::sync::{Arc, Mutex};
 
-use async_trait::async_trait;
 use quorate_control::{ControlError, FileSink, Format, Language, ReportPlan, Schedule};
-use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
-use quorate_model::{Issue, IssueCode, Kind, MemberId, Observation, Step, audit::Filter};
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_model::{Issue, IssueCode, Observation, audit::Filter};
+use quorate_simulated::{DriverHooks, SimulatedCluster};
+use quorate_test_base::wait;
 
 use crate::{
     audit_failures::fill_up,
     fixture::{CLUSTER, Fixture, WAIT_LIMIT, remove, settings_with},
 };
 
-fn problem(fixture: &Fixture, code: IssueCode) -> Option<Issue> {
-    let problems = fixture.control.monitor.problems(&fixture.ada).into_iter();
-    let mut issues = problems.map(|(_, issue)| issue);
+fn find_issue(fixture: &Fixture, code: IssueCode) -> Option<Issue> {
+    let mut issues = fixture
+        .control
+        .monitor
+        .issues(&fixture.ada)
+        .into_iter()
+        .map(|(_, issue)| issue);
     issues.find(|issue| issue.code == code)
 }
 
@@ -27,7 +26,7 @@ fn problem(fixture: &Fixture, code: IssueCode) -> Option<Issue> {
 async fn wait_for_advice(fixture: &Fixture, code: IssueCode, words: &str) {
     let what = format!("{} advises \"{words}\"", code.as_str());
     wait::for_some(&what, WAIT_LIMIT, async || {
-        let steps = problem(fixture, code)?.next_steps;
+        let steps = find_issue(fixture, code)?.next_steps;
         steps
             .iter()
             .any(|step| step.text.contains(words))
@@ -39,7 +38,7 @@ async fn wait_for_advice(fixture: &Fixture, code: IssueCode, words: &str) {
 async fn is_settled(fixture: &Fixture, code: IssueCode) {
     let what = format!("{} is settled", code.as_str());
     wait::for_some(&what, WAIT_LIMIT, async || {
-        problem(fixture, code).is_none().then_some(())
+        find_issue(fixture, code).is_none().then_some(())
     })
     .await;
 }
@@ -47,64 +46,23 @@ async fn is_settled(fixture: &Fixture, code: IssueCode) {
 type Change = fn(&mut Observation);
 
 /// The simulated cluster, with modified reports.
-struct Changed {
-    driver: Arc<dyn Driver>,
-    change: Mutex<Change>,
-}
-
-#[async_trait]
-impl Driver for Changed {
-    fn kind(&self) -> Kind {
-        self.driver.kind()
-    }
-
-    async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
-        let mut seen = self.driver.poll(depth, deadline).await;
-        let change = *self.change.lock().unwrap();
-        change(&mut seen);
-        seen
-    }
-
-    async fn apply(&self, step: &Step, place: &SnapshotTarget) -> Applied {
-        self.driver.apply(step, place).await
-    }
-
-    async fn confirm_replication(
-        &self,
-        members: &[MemberId],
-        deadline: Duration,
-    ) -> Option<Vec<MemberId>> {
-        self.driver.confirm_replication(members, deadline).await
-    }
-
-    async fn instance(&self, member: &MemberId, deadline: Duration) -> Option<String> {
-        self.driver.instance(member, deadline).await
-    }
-
-    async fn is_listening(&self, address: &str, deadline: Duration) -> bool {
-        self.driver.is_listening(address, deadline).await
-    }
-
-    async fn diagnose(&self) -> Vec<Diagnosis> {
-        self.driver.diagnose().await
-    }
-}
-
-async fn changed(change: Change) -> (Fixture, Arc<Changed>) {
-    let cluster = Cluster::healthy(3, 1);
-    let driver = Arc::new(Changed {
-        driver: cluster.driver(),
-        change: Mutex::new(change),
+async fn changed(change: Change) -> (Fixture, Arc<Mutex<Change>>) {
+    let cluster = SimulatedCluster::healthy(3, 1);
+    let change = Arc::new(Mutex::new(change));
+    let shared = Arc::clone(&change);
+    let driver = cluster.driver_with(DriverHooks {
+        after_poll: Box::new(move |_, observation| (*shared.lock().unwrap())(observation)),
+        ..DriverHooks::default()
     });
     let directory = tempfile::tempdir().unwrap();
-    let settings = settings_with(directory.path(), driver.clone());
+    let settings = settings_with(directory.path(), driver);
     let fixture = Fixture {
         control: quorate_control::Control::start(settings).await.unwrap(),
         cluster,
         directory,
         ada: crate::fixture::person("ada", quorate_model::AccessRole::Admin),
     };
-    (fixture, driver)
+    (fixture, change)
 }
 
 #[tokio::test]
@@ -114,10 +72,10 @@ async fn leader_is_detected_again_after_latency_drops() {
             node.at = node.at.minus_ms(3_000);
         }
     };
-    let (fixture, driver) = changed(late).await;
+    let (fixture, change) = changed(late).await;
     let words = "Reduce the load on the members, or the latency";
     wait_for_advice(&fixture, IssueCode::LeaderUnknown, words).await;
-    *driver.change.lock().unwrap() = |_| {};
+    *change.lock().unwrap() = |_| {};
     is_settled(&fixture, IssueCode::LeaderUnknown).await;
 }
 
@@ -136,13 +94,17 @@ async fn disputed_leadership_ends_after_election() {
 #[tokio::test]
 async fn c3_ambiguous_name_lists_candidates_with_addresses() {
     let set_duplicates = |seen: &mut Observation| {
-        for member in seen.membership.iter_mut().flat_map(|it| &mut it.members) {
+        for member in seen
+            .membership
+            .iter_mut()
+            .flat_map(|membership| &mut membership.members)
+        {
             if ["n2", "n4"].contains(&member.id.as_str()) {
                 member.name = "twin".to_owned();
             }
         }
     };
-    let (fixture, _driver) = changed(set_duplicates).await;
+    let (fixture, _change) = changed(set_duplicates).await;
     fixture.settled().await;
     let remove = remove("twin");
     let preview = fixture
@@ -196,7 +158,7 @@ mod sqlite {
         };
         let not_a_folder = fixture.directory.path().join("audit-outbox");
         std::fs::write(&not_a_folder, "").unwrap();
-        let memory = serde_json::json!({ "daily": { "up_to": "2020-01-01T00:00:00Z" } });
+        let memory = serde_json::json!({ "version": 1, "data": { "daily": { "up_to": "2020-01-01T00:00:00Z" } } });
         let file = fixture.directory.path().join("audit-reports.json");
         std::fs::write(file, memory.to_string()).unwrap();
         let control = &fixture.control;

@@ -10,7 +10,7 @@ use quorate_model::{
     AccessRole, ClusterSelector, Goal, Grant, IssueCode, PlanRequest, Verb,
     audit::{EntryKind, Outcome},
 };
-use quorate_test_support::{stored::Part, wait};
+use quorate_test_base::{stored::Part, wait};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -79,7 +79,8 @@ impl Kind {
         key: Option<&str>,
     ) -> Answer {
         let revision = fixture.settled().await.revision.map(|revision| revision.0);
-        let (control, reason) = (&fixture.control, reason.to_owned());
+        let control = &fixture.control;
+        let reason = reason.to_owned();
         Ok(match self {
             Self::Change => {
                 let request = ChangeParameters {
@@ -162,7 +163,8 @@ impl Request {
     }
 
     async fn read(&self) -> Value {
-        let (control, ada) = (&self.fixture.control, &self.fixture.ada);
+        let control = &self.fixture.control;
+        let ada = &self.fixture.ada;
         match self.kind {
             Kind::Change => json!(control.changes.get(ada, &self.id).await.unwrap()),
             Kind::Plan => json!(control.plans.get(ada, &self.id).await.unwrap()),
@@ -182,7 +184,8 @@ impl Request {
     }
 
     async fn deny(&self, by: &Operator, reason: &str) -> Answer {
-        let (control, decision) = (&self.fixture.control, because(reason));
+        let control = &self.fixture.control;
+        let decision = because(reason);
         Ok(match self.kind {
             Kind::Change => json!(control.changes.deny(by, &self.id, &decision).await?),
             Kind::Plan => json!(control.plans.deny(by, &self.id, &decision).await?),
@@ -263,7 +266,7 @@ async fn disable(fixture: &Fixture, name: &str) {
     fixture
         .control
         .accounts
-        .disable(&machine, name, true)
+        .disable(&machine, name)
         .await
         .unwrap();
 }
@@ -272,7 +275,8 @@ async fn disable(fixture: &Fixture, name: &str) {
 /// two factors; GitHub lets requesters approve by default.
 async fn requester_never_counts_and_each_approver_counts_once(kind: Kind) {
     let both = |name: &str| granted(name, everywhere(&[AccessRole::Admin, AccessRole::Approver]));
-    let (ada, dana) = (both("ada"), both("dana"));
+    let ada = both("ada");
+    let dana = both("dana");
     let request = Request::by(kind, fixture(rule(2)).await, &ada).await;
     let fixture = &request.fixture;
     let elsewhere = Operator {
@@ -336,7 +340,8 @@ async fn account_created_by_requester_does_not_count(kind: Kind) {
 }
 
 async fn denial_is_final_and_needs_reason(kind: Kind) {
-    let (request, dana) = (Request::new(kind, rule(2)).await, approver("dana"));
+    let request = Request::new(kind, rule(2)).await;
+    let dana = approver("dana");
     request.approve(&dana).await.unwrap();
     assert_refused(request.deny(&dana, "  ").await, "invalid");
     // An approver can change their mind.
@@ -349,7 +354,8 @@ async fn denial_is_final_and_needs_reason(kind: Kind) {
 }
 
 async fn denial_survives_a_crash_before_its_row(kind: Kind) {
-    let (request, table) = (Request::new(kind, rule(1)).await, kind.table());
+    let request = Request::new(kind, rule(1)).await;
+    let table = kind.table();
     let keep = format!("CREATE TABLE earlier AS SELECT * FROM {table}");
     let request = request.after_restart(rule(1), Some(&keep)).await;
     request
@@ -364,14 +370,16 @@ async fn denial_survives_a_crash_before_its_row(kind: Kind) {
 
 async fn concurrent_last_approvals_start_it_once(kind: Kind) {
     let request = Request::new(kind, rule(1)).await;
-    let (dana, erin) = (approver("dana"), approver("erin"));
+    let dana = approver("dana");
+    let erin = approver("erin");
     let (one, other) = tokio::join!(request.approve(&dana), request.approve(&erin));
     assert_not_waiting(if one.is_ok() { &other } else { &one });
     request.assert_runs_once(1).await;
 }
 
 async fn approval_is_valid_only_for_shown_digest(kind: Kind) {
-    let (request, dana) = (Request::new(kind, rule(1)).await, approver("dana"));
+    let request = Request::new(kind, rule(1)).await;
+    let dana = approver("dana");
     let seen = |digest: &str| Decision {
         reason: String::new(),
         digest: Some(digest.to_owned()),
@@ -417,17 +425,19 @@ async fn request_without_enough_approvals_expires(kind: Kind) {
 }
 
 async fn request_from_the_future_expires(kind: Kind) {
-    let (request, table) = (Request::new(kind, rule(1)).await, kind.table());
+    let request = Request::new(kind, rule(1)).await;
+    let table = kind.table();
     let mut document = request.read().await;
     let later = json!(request.fixture.control.now().plus_ms(1_000 * HOUR_MS));
     for field in ["requested_at", "until"] {
         document["approvals"][field] = later.clone();
     }
+    let mut stored = json!({ "version": 1, "data": document });
     if matches!(kind, Kind::Plan) {
         // As if Quorate had saved it while its clock was wrong.
-        document["checksum"] = json!(hex(&Sha256::digest(document.to_string())));
+        stored["checksum"] = json!(hex(&Sha256::digest(document.to_string())));
     }
-    let document = document.to_string().replace('\'', "''");
+    let document = stored.to_string().replace('\'', "''");
     let edit = format!("UPDATE {table} SET document = '{document}';");
     let request = request.after_restart(rule(1), Some(&edit)).await;
     request.assert_never_runs("Expired").await;
@@ -529,18 +539,19 @@ async fn request_holds_nothing_back(kind: Kind) {
 async fn only_receivers_of_the_cluster_are_notified(kind: Kind) {
     let request = Request::new(kind, rule(1)).await;
     let [own, other] = [CLUSTER, "green"].map(Receiver::of_warnings_in);
-    let (fixture, needed) = (&request.fixture, (IssueCode::ApprovalNeeded, None));
+    let fixture = &request.fixture;
+    let needed = (IssueCode::ApprovalNeeded, None);
     fixture
         .control
         .notifications
         .set_receivers(vec![own.clone(), other.clone()])
         .await;
-    own.wait_for_reports(needed, (1, 0)).await;
+    own.wait_for_reports(needed, 1, 0).await;
     request.deny(&approver("dana"), "no").await.unwrap();
     // The next request is news, although it has the same text.
     kind.submit(fixture, &fixture.ada, "again", None)
         .await
         .unwrap();
-    own.wait_for_reports(needed, (2, 1)).await;
+    own.wait_for_reports(needed, 2, 1).await;
     assert_eq!(other.reports_about(needed), (0, 0));
 }

@@ -7,8 +7,8 @@ use quorate_domain::approval::Rule;
 use quorate_model::{
     AccessRole, Action, Change, ChangeState, ClusterSelector, StepState, Verb, audit::EntryKind,
 };
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 
 use crate::fixture::{
     CLUSTER, Fixture, WAIT_LIMIT, assert_ended, person, promote, settings, source,
@@ -28,11 +28,11 @@ pub fn rule(approvals: u32) -> Rule {
 
 pub async fn fixture(rule: Rule) -> Fixture {
     let directory = tempfile::tempdir().unwrap();
-    start(directory, Cluster::healthy(3, 1), rule).await
+    start(directory, SimulatedCluster::healthy(3, 1), rule).await
 }
 
 /// Starts Quorate with an approval rule, once the previous process has released its files.
-pub async fn start(directory: tempfile::TempDir, cluster: Cluster, rule: Rule) -> Fixture {
+pub async fn start(directory: tempfile::TempDir, cluster: SimulatedCluster, rule: Rule) -> Fixture {
     // A late response must not look like a degraded cluster.
     cluster.status_timeout(Duration::from_millis(1_000));
     let control = wait::for_some("the console starts", WAIT_LIMIT, async || {
@@ -87,15 +87,20 @@ pub async fn approve_as(
 }
 
 pub async fn actions(fixture: &Fixture) -> Vec<String> {
-    let entries = fixture.entries().await.into_iter();
-    let about = entries.filter(|entry| entry.change.is_some());
-    about.map(|entry| entry.action).collect()
+    fixture
+        .entries()
+        .await
+        .into_iter()
+        .filter(|entry| entry.change.is_some())
+        .map(|entry| entry.action)
+        .collect()
 }
 
 #[tokio::test]
 async fn change_runs_once_when_enough_users_approve() {
     let fixture = fixture(rule(2)).await;
-    let (dana, erin) = (approver("dana"), approver("erin"));
+    let dana = approver("dana");
+    let erin = approver("erin");
     let change = request_change(&fixture).await;
     let approvals = change.approvals.clone().unwrap();
     assert_eq!((approvals.needed, approvals.given.len()), (2, 0));
@@ -159,18 +164,20 @@ async fn preview_shows_required_approvals_and_approvers() {
     let fixture = fixture(rule(2)).await;
     let machine = fixture.control.access.command_line_operator();
     for (name, role) in [("dana", AccessRole::Approver), ("vera", AccessRole::Viewer)] {
-        let made = fixture
+        fixture
             .control
             .accounts
-            .create(&machine, name, everywhere(&[role]));
-        made.await.unwrap();
+            .create(&machine, name, everywhere(&[role]))
+            .await
+            .unwrap();
     }
     let action = promote("n4");
     let preview = fixture
         .control
         .changes
-        .preview(&fixture.ada, CLUSTER, &action);
-    let preview = preview.await.unwrap();
+        .preview(&fixture.ada, CLUSTER, &action)
+        .await
+        .unwrap();
     let needed = preview.approvals.unwrap();
     assert_eq!(needed.needed, 2);
     assert_eq!(needed.from, ["dana"]);
@@ -197,11 +204,12 @@ pub async fn token(fixture: &Fixture, operator: &Operator, name: &str) -> Operat
         .create_token(operator, name, grants, life)
         .await;
     let (_token, secret) = made.unwrap();
-    let by = fixture
+    fixture
         .control
         .access
-        .operator_by_token(&secret, source("10.0.0.2"));
-    by.await.unwrap()
+        .operator_by_token(&secret, source("10.0.0.2"))
+        .await
+        .unwrap()
 }
 
 #[tokio::test]

@@ -15,8 +15,11 @@ use quorate_control::{
     AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, NewestCopy, SinkSettings,
     verify_copied_entries, verify_log,
 };
-use quorate_model::{Issue, IssueCode, Severity, audit::CopyStatus};
-use quorate_test_support::wait;
+use quorate_model::{
+    Issue, IssueCode, Severity,
+    audit::{AuditAction, CopyStatus},
+};
+use quorate_test_base::wait;
 
 use crate::fixture::{Fixture, WAIT_LIMIT, source};
 
@@ -50,11 +53,14 @@ impl TestDestination {
 
     fn numbers(&self) -> Vec<u64> {
         let given = self.given.lock().unwrap();
-        let entries = given.iter().flat_map(|delivery| match &delivery.content {
-            DeliveryContent::Entries(entries) => entries.clone(),
-            DeliveryContent::Checkpoint { .. } => Vec::new(),
-        });
-        entries.map(|(seq, _)| seq).collect()
+        given
+            .iter()
+            .flat_map(|delivery| match &delivery.content {
+                DeliveryContent::Entries(entries) => entries.clone(),
+                DeliveryContent::Checkpoint { .. } => Vec::new(),
+            })
+            .map(|(seq, _)| seq)
+            .collect()
     }
 }
 
@@ -87,19 +93,23 @@ impl AuditSink for TestDestination {
 }
 
 async fn copy(fixture: &Fixture) -> CopyStatus {
-    let standing = fixture
+    let status = fixture
         .control
         .audit_log
         .status(&fixture.ada)
         .await
         .unwrap();
-    standing.copies.into_iter().next().unwrap()
+    status.copies.into_iter().next().unwrap()
 }
 
 /// An issue about Quorate itself, as an administrator sees it.
 fn own(fixture: &Fixture, code: IssueCode) -> Option<Issue> {
-    let mut all = fixture.control.monitor.problems(&fixture.ada).into_iter();
-    let found = all.find(|(cluster, it)| cluster.is_none() && it.code == code);
+    let found = fixture
+        .control
+        .monitor
+        .issues(&fixture.ada)
+        .into_iter()
+        .find(|(cluster, issue)| cluster.is_none() && issue.code == code);
     found.map(|(_, issue)| issue)
 }
 
@@ -116,11 +126,12 @@ async fn refusals(fixture: &Fixture, more: u8) {
     for number in 0..more {
         let peer = source(&format!("10.9.0.{number}"));
         wait::for_some("the log took it", WAIT_LIMIT, async || {
-            let refused = fixture
+            fixture
                 .control
                 .access
-                .record_refusal("forged_origin", "no", &peer);
-            refused.await.ok()
+                .record_refusal(AuditAction::CrossSite, "no", &peer)
+                .await
+                .ok()
         })
         .await;
     }
@@ -128,14 +139,14 @@ async fn refusals(fixture: &Fixture, more: u8) {
 
 async fn wait_until_synced(fixture: &Fixture) -> CopyStatus {
     wait::for_some("the copy has everything", WAIT_LIMIT, async || {
-        let standing = fixture
+        let status = fixture
             .control
             .audit_log
             .status(&fixture.ada)
             .await
             .unwrap();
-        let copy = standing.copies.into_iter().next()?;
-        (copy.reaches == standing.entries && copy.error.is_none()).then_some(copy)
+        let copy = status.copies.into_iter().next()?;
+        (copy.reaches == status.entries && copy.error.is_none()).then_some(copy)
     })
     .await
 }
@@ -164,7 +175,8 @@ async fn entry_stream_resumes_after_last_entry() {
         "{before:?}"
     );
 
-    let (directory, cluster) = (fixture.directory, fixture.cluster);
+    let directory = fixture.directory;
+    let cluster = fixture.cluster;
     drop(fixture.control);
     let fixture = Fixture::again(directory, cluster).await;
     let (destination, _) = TestDestination::new(CopyKind::Entries, TAKES);
@@ -206,14 +218,14 @@ async fn hanging_copy_blocks_nothing_and_alarms_until_synced() {
     })
     .await;
     assert!(alarm.behind > 0);
-    let found = wait::for_some("it stands among the problems", WAIT_LIMIT, async || {
+    let found = wait::for_some("the issue is listed", WAIT_LIMIT, async || {
         own(&fixture, IssueCode::AuditCopyBehind)
     })
     .await;
     assert!(found.text.contains("keeper"), "{}", found.text);
     assert_eq!(found.severity, Severity::Critical);
     let again = own(&fixture, IssueCode::AuditCopyBehind);
-    assert_eq!(again.map(|it| it.since), Some(found.since));
+    assert_eq!(again.map(|issue| issue.since), Some(found.since));
     wait::for_some("the alarm is on record", WAIT_LIMIT, async || {
         (recorded(&fixture, "audit_copy_behind").await == 1).then_some(())
     })
@@ -222,7 +234,7 @@ async fn hanging_copy_blocks_nothing_and_alarms_until_synced() {
     does.store(TAKES, Ordering::SeqCst);
     // The delivery times out and is repeated.
     wait_until_synced(&fixture).await;
-    wait::for_some("it is no problem any more", WAIT_LIMIT, async || {
+    wait::for_some("the issue has ended", WAIT_LIMIT, async || {
         let late = own(&fixture, IssueCode::AuditCopyBehind);
         let fails = own(&fixture, IssueCode::AuditCopyFails);
         late.or(fails).is_none().then_some(())
@@ -331,7 +343,7 @@ async fn entries_copied_to_file_reveal_replacement() {
     };
     let report = held(&kept).await;
     assert!(report.faults().is_empty(), "{report}");
-    let other = kept.replacen("forged_origin", "forged_origim", 1);
+    let other = kept.replacen("cross_site", "cross_sitf", 1);
     assert_ne!(other, kept);
     let report = held(&other).await;
     assert!(

@@ -12,14 +12,13 @@ const READ_ONLY: &[&str] = &[
     "monitor.rows",
     "monitor.search",
     "monitor.add_viewer",
-    "monitor.problems",
+    "monitor.issues",
     "monitor.console_issues",
     "monitor.view",
     "monitor.view_now",
     "monitor.refresh",
     "monitor.ticks",
     "monitor.events",
-    "monitor.history",
     "monitor.activity",
     "monitor.activity_overview",
     "changes.preview",
@@ -126,6 +125,7 @@ const COVERED: &[&str] = &[
     "accounts.create",
     "accounts.create_link",
     "accounts.disable",
+    "accounts.enable",
     "accounts.set_grants",
     "sign_in.set_password",
     "sign_in.by_password",
@@ -201,8 +201,14 @@ const COVERED: &[&str] = &[
 /// `monitor.view`, and its signature. The services are read from the source, too.
 pub fn use_cases() -> Vec<(String, String)> {
     let services = include_str!("../../src/lib.rs").split_once("pub struct Services {\n");
-    let fields = services.unwrap().1.split("\n}").next().unwrap().lines();
-    let fields = fields.filter_map(|line| line.strip_prefix("    pub ")?.split_once(": "));
+    let fields = services
+        .unwrap()
+        .1
+        .split("\n}")
+        .next()
+        .unwrap()
+        .lines()
+        .filter_map(|line| line.strip_prefix("    pub ")?.split_once(": "));
     let mut types = vec![(String::new(), "Control")];
     types.extend(fields.map(|(field, name)| (format!("{field}."), name.trim_end_matches(','))));
     assert!(types.len() > 9, "{types:?}");

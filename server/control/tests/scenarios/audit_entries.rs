@@ -6,7 +6,7 @@ use std::time::Duration;
 use quorate_control::{Operator, everywhere};
 use quorate_model::{
     AccessRole, Action, AuthMethod, MaintenanceEnd, Secret,
-    audit::{Entry, EntryKind},
+    audit::{AuditAction, Entry, EntryKind},
 };
 
 use crate::{
@@ -95,10 +95,8 @@ async fn every_change_writes_exactly_its_entries() {
         .export(&fixture.ada, bundle, &everything, None);
     exported.await.unwrap();
     ledger.made(&[("audit_exported", EntryKind::Access)]).await;
-    let (chinese, report) = (
-        quorate_control::Language::Chinese,
-        quorate_control::Format::Pdf,
-    );
+    let chinese = quorate_control::Language::Chinese;
+    let report = quorate_control::Format::Pdf;
     let exported =
         fixture
             .control
@@ -144,7 +142,8 @@ async fn every_change_writes_exactly_its_entries() {
     keeping(&mut ledger).await;
     reading(&fixture).await;
     ledger.made(&[]).await;
-    let (control, ada) = (&fixture.control, &fixture.ada);
+    let control = &fixture.control;
+    let ada = &fixture.ada;
     // Repeated reads of the same part by the same reader are recorded once.
     for _ in 0..3 {
         control
@@ -167,12 +166,12 @@ async fn every_change_writes_exactly_its_entries() {
 
 /// Erasure and retention settings. The removal of old entries is tested in the retention scenarios.
 async fn keeping(ledger: &mut Ledger<'_>) {
-    let (control, ada) = (&ledger.fixture.control, &ledger.fixture.ada);
-    let vera = (None, Some("vera"));
+    let control = &ledger.fixture.control;
+    let ada = &ledger.fixture.ada;
     let machine = control.access.command_line_operator();
     let erased = control
         .audit_administration
-        .erase(&machine, vera, "on request")
+        .erase(&machine, None, Some("vera"), "on request")
         .await;
     erased.unwrap();
     ledger
@@ -180,7 +179,7 @@ async fn keeping(ledger: &mut Ledger<'_>) {
         .await;
     let hold = control
         .audit_administration
-        .add_hold(ada, (None, None), "case 12")
+        .add_hold(ada, None, None, "case 12")
         .await;
     ledger
         .made(&[("audit_hold_added", EntryKind::Access)])
@@ -208,7 +207,8 @@ async fn keeping(ledger: &mut Ledger<'_>) {
 
 /// All read-only use cases.
 async fn reading(fixture: &Fixture) {
-    let (control, ada) = (&fixture.control, &fixture.ada);
+    let control = &fixture.control;
+    let ada = &fixture.ada;
     control.ready().await.unwrap();
     assert_eq!(control.monitor.fleet(ada).len(), 1);
     control.monitor.view(ada, CLUSTER).await.unwrap();
@@ -217,10 +217,11 @@ async fn reading(fixture: &Fixture) {
     control.monitor.events(ada, None, 10).await.unwrap();
     let everything = quorate_model::ActivityQuery::default();
     control.monitor.activity(ada, &everything).await.unwrap();
-    let overview = control
+    control
         .monitor
-        .activity_overview(ada, None, control.now(), None);
-    overview.await.unwrap();
+        .activity_overview(ada, None, control.now(), None)
+        .await
+        .unwrap();
     control.changes.list(ada, None, None, 10).await.unwrap();
     control.audit_log.size(ada).await.unwrap();
     control.audit_log.status(ada).await.unwrap();
@@ -315,12 +316,11 @@ async fn every_account_action_writes_exactly_its_entries() {
         .await
         .unwrap();
     ledger.made(&access("identity_changed")).await;
-    let renewed = control.access.session_renewed(&bob, "bob-0");
-    renewed.await.unwrap();
+    control.access.session_renewed(&bob, "bob-0").await.unwrap();
     ledger.made(&access("session_renewed")).await;
     control
         .sign_in
-        .record_provider_failure("sign_in", "a test", &peer)
+        .record_provider_failure(AuditAction::SignIn, "a test", &peer)
         .await;
     ledger.made(&access("sign_in")).await;
     let gone = quorate_control::ProviderSignOut {
@@ -355,9 +355,9 @@ async fn every_account_action_writes_exactly_its_entries() {
         .await
         .unwrap();
     ledger.made(&access("account_grants")).await;
-    control.accounts.disable(&bob, "cyd", true).await.unwrap();
+    control.accounts.disable(&bob, "cyd").await.unwrap();
     ledger.made(&access("account_disabled")).await;
-    control.accounts.disable(&bob, "cyd", false).await.unwrap();
+    control.accounts.enable(&bob, "cyd").await.unwrap();
     ledger.made(&access("account_enabled")).await;
     let life = Duration::from_secs(3_600);
     control
@@ -374,10 +374,10 @@ async fn every_account_action_writes_exactly_its_entries() {
     ledger.made(&access("sign_out")).await;
     control
         .access
-        .record_refusal("forged_origin", "Refused.", &peer)
+        .record_refusal(AuditAction::CrossSite, "Refused.", &peer)
         .await
         .unwrap();
-    ledger.made(&[("forged_origin", EntryKind::Refusal)]).await;
+    ledger.made(&[("cross_site", EntryKind::Refusal)]).await;
 }
 
 async fn session(fixture: &Fixture, account: &str) -> Operator {

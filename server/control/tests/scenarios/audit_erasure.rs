@@ -8,7 +8,7 @@ use quorate_model::{
     AccessRole, Secret,
     audit::{ERASED, Entry, Filter, SCHEMA},
 };
-use quorate_test_support::{stored::Part, wait};
+use quorate_test_base::{stored::Part, wait};
 
 use crate::{
     audit_signed::{bundle, export, keys, verified},
@@ -28,10 +28,9 @@ fn adelheid() -> Operator {
 
 async fn erased(control: &Control, subject: &str) -> Result<usize, ControlError> {
     let machine = control.access.command_line_operator();
-    let whom = (Some(subject), None);
     let erased = control
         .audit_administration
-        .erase(&machine, whom, REASON)
+        .erase(&machine, Some(subject), None, REASON)
         .await?;
     Ok(erased.keys)
 }
@@ -43,7 +42,8 @@ fn of<'a>(entries: &'a [Entry], action: &str) -> &'a Entry {
 #[tokio::test]
 async fn erasure_hides_identity_and_keeps_proofs_valid() {
     let fixture = Fixture::small().await;
-    let (control, operator) = (&fixture.control, adelheid());
+    let control = &fixture.control;
+    let operator = adelheid();
     let change = fixture.ask(&operator, &promote("n4")).await.unwrap();
     fixture.ended(&change).await;
     control
@@ -93,14 +93,14 @@ async fn erasure_hides_identity_and_keeps_proofs_valid() {
     let vera = person("vera", AccessRole::Viewer);
     let refused = control
         .audit_administration
-        .erase(&vera, (Some("account-4711"), None), REASON);
+        .erase(&vera, Some("account-4711"), None, REASON);
     assert!(matches!(
         refused.await,
         Err(ControlError::NotAllowed { .. })
     ));
     let nameless = control
         .audit_administration
-        .erase(&fixture.ada, (None, None), REASON);
+        .erase(&fixture.ada, None, None, REASON);
     assert!(matches!(nameless.await, Err(ControlError::Invalid { .. })));
     // The key of the account, and the key of the name as it was typed.
     assert_eq!(erased(control, "account-4711").await.unwrap(), 2);
@@ -212,7 +212,7 @@ async fn erasure_covers_account_name_in_entries_of_others() {
     let machine = control.access.command_line_operator();
     let keys = control
         .audit_administration
-        .erase(&machine, (None, Some("carlotta")), REASON);
+        .erase(&machine, None, Some("carlotta"), REASON);
     assert_eq!(keys.await.unwrap().keys, 1);
     let entries = fixture.entries().await;
     let created = of(&entries, "account_created");
@@ -231,27 +231,31 @@ async fn erasure_needs_preview_and_proof_and_respects_holds() {
     let control = &fixture.control;
     let ada = create_user(control, "ada", "s-1").await;
     let machine = control.access.command_line_operator();
-    let made = control.accounts.create(&machine, "carlotta", Vec::new());
-    made.await.unwrap();
-    let whom = (None, Some("carlotta"));
+    control
+        .accounts
+        .create(&machine, "carlotta", Vec::new())
+        .await
+        .unwrap();
+    let name = Some("carlotta");
     let found = control
         .audit_administration
-        .preview_erasure(&ada, whom)
+        .preview_erasure(&ada, None, name)
         .await
         .unwrap();
     assert_eq!(
         (found.people.len(), found.entries, found.held),
         (1, 1, None)
     );
-    assert_eq!(found.people[0].2, "carlotta");
+    assert_eq!(found.people[0].name, "carlotta");
 
     let hold = control
         .audit_administration
-        .add_hold(&machine, (None, None), "case 12");
-    let hold = hold.await.unwrap();
+        .add_hold(&machine, None, None, "case 12")
+        .await
+        .unwrap();
     let held = control
         .audit_administration
-        .preview_erasure(&ada, whom)
+        .preview_erasure(&ada, None, name)
         .await
         .unwrap()
         .held;
@@ -260,21 +264,27 @@ async fn erasure_needs_preview_and_proof_and_respects_holds() {
     for operator in [&ada, &machine] {
         let refused = control
             .audit_administration
-            .erase(operator, whom, REASON)
+            .erase(operator, None, name, REASON)
             .await;
         assert!(matches!(refused, Err(ControlError::Invalid { .. })));
     }
-    let released = control
+    control
         .audit_administration
-        .release_hold(&machine, &hold.id, "closed");
-    released.await.unwrap();
+        .release_hold(&machine, &hold.id, "closed")
+        .await
+        .unwrap();
 
-    let ask = challenge_id(control.audit_administration.erase(&ada, whom, REASON).await);
+    let ask = challenge_id(
+        control
+            .audit_administration
+            .erase(&ada, None, name, REASON)
+            .await,
+    );
     let asked = control.step_up.open(&ada, &ask).await.unwrap();
     assert!(!asked.protected_action.summary().contains("carlotta"));
     let again = control
         .audit_administration
-        .preview_erasure(&ada, whom)
+        .preview_erasure(&ada, None, name)
         .await
         .unwrap();
     assert_eq!(again.people, found.people, "nothing is erased yet");

@@ -16,7 +16,8 @@ use crate::{
 async fn bundle_is_complete_signed_deterministic_and_audited() {
     let fixture = with_entries(300).await;
     let mut first = made(&fixture, Format::Bundle, &Filter::default(), None).await;
-    let (size, sha256) = (first.size, first.sha256);
+    let size = first.size;
+    let sha256 = first.sha256;
     let bytes = bytes(&mut first);
     let keys = keys(&fixture.control).await;
     let report = bundle(&bytes, &keys);
@@ -45,8 +46,9 @@ async fn bundle_is_complete_signed_deterministic_and_audited() {
     let left: Vec<_> = std::fs::read_dir(fixture.directory.path())
         .unwrap()
         .collect();
-    assert!(!left.iter().any(|it| {
-        it.as_ref()
+    assert!(!left.iter().any(|entry| {
+        entry
+            .as_ref()
             .unwrap()
             .file_name()
             .to_string_lossy()
@@ -67,7 +69,7 @@ async fn partial_bundle_has_only_hashes_of_other_entries() {
     assert!(report.holds(), "{report}");
     assert_eq!((report.shown, report.hidden), (2, 21));
     assert!(
-        !bytes.windows(7).any(|it| it == b"refused"),
+        !bytes.windows(7).any(|window| window == b"refused"),
         "others' entries are not included"
     );
     let lines = export(&fixture, Format::Jsonl, &filter, None).await;
@@ -167,11 +169,14 @@ async fn filtered_export_contains_complete_rows() {
             outcome,
             ..Filter::default()
         };
-        let rows = fixture
+        let listed = fixture
             .control
             .audit_log
-            .rows(&fixture.ada, &filter, None, 10);
-        let listed = rows.await.unwrap().items.len();
+            .rows(&fixture.ada, &filter, None, 10)
+            .await
+            .unwrap()
+            .items
+            .len();
         assert_eq!(listed == 0, expected.is_empty(), "{filter:?}");
         let text = export(&fixture, Format::Jsonl, &filter, None).await;
         let text = String::from_utf8(text).unwrap();

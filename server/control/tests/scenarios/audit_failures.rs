@@ -1,8 +1,11 @@
 //! A full disk, or an audit log or store that does not respond: blocks changes, and nothing else.
 
 use quorate_control::ControlError;
-use quorate_model::{ChangeState, audit::EntryKind};
-use quorate_test_support::{
+use quorate_model::{
+    ChangeState,
+    audit::{AuditAction, EntryKind},
+};
+use quorate_test_base::{
     stored::{Part, accept, refuse},
     wait,
 };
@@ -19,15 +22,12 @@ pub async fn fill_up(fixture: &Fixture) {
     for length in [1_500, 1] {
         let mut full = false;
         for number in 0..200 {
-            let (action, peer) = (
-                format!("filling_{number}"),
-                source(&format!("peer {number}")),
-            );
+            let peer = source(&format!("peer {number}"));
             let text = "x".repeat(length);
             match fixture
                 .control
                 .access
-                .record_refusal(&action, &text, &peer)
+                .record_refusal(AuditAction::CrossSite, &text, &peer)
                 .await
             {
                 Ok(()) => {}
@@ -46,7 +46,8 @@ pub async fn fill_up(fixture: &Fixture) {
 #[tokio::test]
 async fn change_is_not_sent_without_its_intent() {
     let fixture = Fixture::small().await;
-    let (action, directory) = (promote("n4"), fixture.directory.path());
+    let action = promote("n4");
+    let directory = fixture.directory.path();
     let request = fixture.decided(&fixture.ada, &action).await;
     refuse(directory, "INSERT", "entries").await;
     let error = fixture.submit(&action, &request).await.unwrap_err();
@@ -80,7 +81,7 @@ async fn unsaved_outcome_releases_slot_when_disk_has_space() {
     let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
     assert_ended(&fixture.ended(&change).await, ChangeState::Succeeded, &[]);
     accept(fixture.directory.path(), "changes").await;
-    let change = wait::for_some("the place is free again", WAIT_LIMIT, async || {
+    let change = wait::for_some("the slot is free again", WAIT_LIMIT, async || {
         fixture.ask(&fixture.ada, &demote("n4")).await.ok()
     })
     .await;
@@ -168,7 +169,9 @@ mod sqlite {
         holder.script("ROLLBACK").await.unwrap();
         fixture.done(&promote("n4")).await;
         let intents = fixture.entries().await;
-        let intents = intents.iter().filter(|it| it.kind == EntryKind::Intent);
+        let intents = intents
+            .iter()
+            .filter(|entry| entry.kind == EntryKind::Intent);
         assert_eq!(intents.count(), 1, "what was refused was not written later");
         let shown = fixture.control.audit_log.status(&machine).await.unwrap();
         assert_eq!(shown.trouble, None);
@@ -191,7 +194,7 @@ mod sqlite {
             .await
             .unwrap();
         accept(fixture.directory.path(), "changes").await;
-        let change = wait::for_some("the place is free again", WAIT_LIMIT, async || {
+        let change = wait::for_some("the slot is free again", WAIT_LIMIT, async || {
             submit().await.ok()
         })
         .await;

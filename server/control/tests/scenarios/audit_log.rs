@@ -6,9 +6,9 @@ use quorate_control::{Control, ControlError};
 use quorate_database::{query, query_as};
 use quorate_model::{
     AccessRole, ClusterSelector, Grant,
-    audit::{Entry, EntryKind, Filter, Outcome},
+    audit::{AuditAction, Entry, EntryKind, Filter, Outcome},
 };
-use quorate_test_support::{
+use quorate_test_base::{
     stored::{Part, literal},
     wait,
 };
@@ -32,7 +32,7 @@ async fn entry_numbers_are_gapless_with_concurrent_writers() {
                 let peer = source(&format!("10.1.{number}.{round}"));
                 control
                     .access
-                    .record_refusal("forged_origin", "Refused.", &peer)
+                    .record_refusal(AuditAction::CrossSite, "Refused.", &peer)
                     .await
                     .unwrap();
             }
@@ -75,14 +75,17 @@ async fn entries_are_append_only() {
             values(1)
         ),
     ];
-    attacks.push(if quorate_test_support::postgres::is_selected() {
+    attacks.push(if quorate_test_base::postgres::is_selected() {
         "TRUNCATE entries".to_owned()
     } else {
         format!("INSERT OR REPLACE {}", values(1))
     });
     for attack in attacks {
-        let attempt = query(sqlx::AssertSqlSafe(attack.clone())).execute(&mut raw);
-        let refusal = attempt.await.expect_err(&attack).to_string();
+        let refusal = query(sqlx::AssertSqlSafe(attack.clone()))
+            .execute(&mut raw)
+            .await
+            .expect_err(&attack)
+            .to_string();
         assert!(refusal.contains("audit entries"), "{attack}: {refusal}");
     }
     let (same_row, same_bytes) = fixture
@@ -99,7 +102,7 @@ async fn entries_have_unique_ids_and_outcomes_have_durations() {
     let fixture = Fixture::small().await;
     fixture.done(&promote("n4")).await;
     let entries = fixture.entries().await;
-    let ids: std::collections::BTreeSet<_> = entries.iter().map(|it| it.id.clone()).collect();
+    let ids: std::collections::BTreeSet<_> = entries.iter().map(|entry| entry.id.clone()).collect();
     assert_eq!(ids.len(), entries.len());
     for entry in &entries {
         let id = uuid::Uuid::parse_str(entry.id.as_deref().unwrap()).unwrap();
@@ -111,8 +114,9 @@ async fn entries_have_unique_ids_and_outcomes_have_durations() {
         let outcome = entry.kind == EntryKind::Outcome;
         assert_eq!(entry.took_ms.is_some(), outcome, "{}", entry.text);
     }
-    let of = |kind| entries.iter().find(|it| it.kind == kind).unwrap();
-    let (intent, outcome) = (of(EntryKind::Intent), of(EntryKind::Outcome));
+    let of = |kind| entries.iter().find(|entry| entry.kind == kind).unwrap();
+    let intent = of(EntryKind::Intent);
+    let outcome = of(EntryKind::Outcome);
     let apart = outcome.running_ms.unwrap() - intent.running_ms.unwrap();
     assert_eq!(outcome.took_ms, Some(apart));
 }
@@ -143,7 +147,7 @@ async fn startup_entry_reports_configuration_changes() {
             .await
             .unwrap()
             .items;
-        let started = all.iter().rfind(|it| it.action == "started").unwrap();
+        let started = all.iter().rfind(|entry| entry.action == "started").unwrap();
         assert_eq!(started.seen["configuration"], version);
         let says = started.text.contains("Its configuration has changed");
         assert_eq!(says, another, "{}", started.text);
@@ -372,7 +376,7 @@ async fn untrusted_text_is_truncated_and_escaped() {
     fixture
         .control
         .access
-        .record_refusal("forged_origin", &text, &peer)
+        .record_refusal(AuditAction::CrossSite, &text, &peer)
         .await
         .unwrap();
     let entry = fixture.entries().await.pop().unwrap();

@@ -21,7 +21,7 @@ use quorate_model::{
     Timestamp,
     audit::{Entry, Filter, Outcome, ReportStatus},
 };
-use quorate_test_support::{stored::state_files, wait};
+use quorate_test_base::{stored::state_files, wait};
 use serde_json::{Value, json};
 
 use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, promote};
@@ -39,10 +39,11 @@ async fn report(
     upto: Option<u64>,
 ) -> Export {
     let control = &fixture.control;
-    let made = control
+    control
         .audit_log
-        .export_in(&fixture.ada, language, Format::Pdf, filter, upto);
-    made.await.unwrap()
+        .export_in(&fixture.ada, language, Format::Pdf, filter, upto)
+        .await
+        .unwrap()
 }
 
 #[tokio::test]
@@ -89,11 +90,13 @@ async fn report_includes_bundle_and_is_deterministic() {
     assert_ne!(chinese.name, first.name);
     assert_eq!(chinese.bundle.unwrap().sha256, bundle.sha256);
     // The report refers to a bundle that is identical to a separately exported one.
-    let (control, ada) = (&fixture.control, &fixture.ada);
+    let control = &fixture.control;
+    let ada = &fixture.ada;
     let alone = control
         .audit_log
-        .export(ada, Format::Bundle, &filter, Some(size));
-    let alone = alone.await.unwrap();
+        .export(ada, Format::Bundle, &filter, Some(size))
+        .await
+        .unwrap();
     assert_eq!((alone.sha256, alone.name), (bundle.sha256, bundle.name));
 }
 
@@ -102,18 +105,22 @@ async fn exports_one_siem_event_per_line() {
     let fixture = Fixture::small().await;
     fixture.done(&promote("n4")).await;
     let everything = Filter::default();
-    let (control, ada) = (&fixture.control, &fixture.ada);
-    let export = control
+    let control = &fixture.control;
+    let ada = &fixture.ada;
+    let mut export = control
         .audit_log
-        .export(ada, Format::Ocsf, &everything, None);
-    let mut export = export.await.unwrap();
+        .export(ada, Format::Ocsf, &everything, None)
+        .await
+        .unwrap();
     let lines = String::from_utf8(bytes(&mut export)).unwrap();
     let events: Vec<Value> = lines
         .lines()
         .map(|line| serde_json::from_str(line).unwrap())
         .collect();
     assert_eq!(u64::try_from(events.len()).unwrap(), export.entries);
-    let promotion = events.iter().find(|it| it["api"]["operation"] == "promote");
+    let promotion = events
+        .iter()
+        .find(|event| event["api"]["operation"] == "promote");
     let promotion = promotion.unwrap();
     assert_eq!(promotion["class_uid"], 6003);
     // The entry itself is included, byte for byte.
@@ -131,7 +138,7 @@ async fn plan(fixture: &Fixture, days: u64) -> ReportPlan {
     let epoch = Timestamp::from_unix_ms(0);
     let minutes = fixture.control.now().minus_ms(DAY / 2).since(epoch) / MINUTE;
     let made = epoch.plus_ms(minutes * MINUTE - days * DAY);
-    let memory = json!({ "daily": { "up_to": made } });
+    let memory = json!({ "version": 1, "data": { "daily": { "up_to": made } } });
     let files = state_files(fixture.directory.path()).await;
     files.write(STATE, memory.to_string().into()).await.unwrap();
     let daily = format!("{} {} * * *", minutes % 60, minutes / 60 % 24);
@@ -145,15 +152,19 @@ async fn plan(fixture: &Fixture, days: u64) -> ReportPlan {
     }
 }
 
-async fn standing(fixture: &Fixture, what: &str, is: fn(&ReportStatus) -> bool) -> ReportStatus {
+async fn wait_for_report(
+    fixture: &Fixture,
+    what: &str,
+    is: fn(&ReportStatus) -> bool,
+) -> ReportStatus {
     wait::for_some(what, WAIT_LIMIT, async || {
-        let standing = fixture
+        let status = fixture
             .control
             .audit_log
             .status(&fixture.ada)
             .await
             .unwrap();
-        standing.reports.into_iter().next().filter(is)
+        status.reports.into_iter().next().filter(is)
     })
     .await
 }
@@ -177,7 +188,10 @@ async fn first_report(fixture: &Fixture, plan: ReportPlan) -> (ReportStatus, Vec
         made(fixture, "audit_report_delivered").await.pop()
     })
     .await;
-    let shown = standing(fixture, "the report is shown", |it| it.file.is_some()).await;
+    let shown = wait_for_report(fixture, "the report is shown", |report| {
+        report.file.is_some()
+    })
+    .await;
     (shown, got.lock().unwrap().clone())
 }
 
@@ -187,7 +201,7 @@ async fn reports_continue_after_clock_was_years_ahead() {
     let plan = plan(&fixture, 3).await;
     let files = state_files(fixture.directory.path()).await;
     let years_ahead = fixture.control.now().plus_ms(5 * 365 * 86_400_000);
-    let memory = json!({ "daily": { "up_to": years_ahead } });
+    let memory = json!({ "version": 1, "data": { "daily": { "up_to": years_ahead } } });
     files.write(STATE, memory.to_string().into()).await.unwrap();
     let log = &fixture.control.audit_log;
     log.start_reports(vec![plan], Vec::new());
@@ -197,7 +211,8 @@ async fn reports_continue_after_clock_was_years_ahead() {
         async || {
             let state = files.read(STATE).await.unwrap().unwrap();
             let state: Value = serde_json::from_slice(&state).unwrap();
-            let up_to: Timestamp = serde_json::from_value(state["daily"]["up_to"].clone()).unwrap();
+            let up_to: Timestamp =
+                serde_json::from_value(state["data"]["daily"]["up_to"].clone()).unwrap();
             (up_to < fixture.control.now()).then_some(())
         },
     )
@@ -253,7 +268,10 @@ async fn unwritable_report_is_audited_once_and_shown() {
         .control
         .audit_log
         .start_reports(vec![plan], Vec::new());
-    let shown = standing(&fixture, "the failure is shown", |it| it.error.is_some()).await;
+    let shown = wait_for_report(&fixture, "the failure is shown", |report| {
+        report.error.is_some()
+    })
+    .await;
     assert_eq!(shown.file, None);
     assert!(shown.error.unwrap().contains("audit-outbox"));
     assert_eq!(made(&fixture, "audit_report_failed").await.len(), 1);
@@ -291,7 +309,8 @@ impl ReportRecipient for Archive {
 async fn queued_report_survives_restart_and_arrives_unchanged() {
     let fixture = Fixture::small().await;
     let plan = plan(&fixture, 1).await;
-    let (takes, got) = (Arc::new(AtomicBool::new(false)), Arc::default());
+    let takes = Arc::new(AtomicBool::new(false));
+    let got = Arc::default();
     let archive = || -> Vec<Arc<dyn ReportRecipient>> {
         vec![Arc::new(Archive {
             takes: Arc::clone(&takes),
@@ -301,11 +320,14 @@ async fn queued_report_survives_restart_and_arrives_unchanged() {
     let plans = vec![plan.clone()];
     let control = &fixture.control;
     control.audit_log.start_reports(plans.clone(), archive());
-    let shown = standing(&fixture, "the report is queued", |it| it.file.is_some()).await;
+    let shown = wait_for_report(&fixture, "the report is queued", |report| {
+        report.file.is_some()
+    })
+    .await;
     let file = shown.file.unwrap();
     wait::for_some("the delivery fails", WAIT_LIMIT, async || {
-        let standing = control.audit_log.status(&fixture.ada).await.unwrap();
-        let delivery = standing.deliveries.into_iter().next()?;
+        let status = control.audit_log.status(&fixture.ada).await.unwrap();
+        let delivery = status.deliveries.into_iter().next()?;
         let fails = delivery.error.is_some_and(|error| error.contains("503"));
         (fails && delivery.waiting == 1).then_some(())
     })
@@ -325,13 +347,13 @@ async fn queued_report_survives_restart_and_arrives_unchanged() {
     takes.store(true, Ordering::SeqCst);
     fixture.control.audit_log.start_reports(plans, archive());
     wait::for_some("it arrived", WAIT_LIMIT, async || {
-        let standing = fixture
+        let status = fixture
             .control
             .audit_log
             .status(&fixture.ada)
             .await
             .unwrap();
-        let delivery = standing.deliveries.into_iter().next()?;
+        let delivery = status.deliveries.into_iter().next()?;
         (delivery.waiting == 0 && delivery.last.is_some()).then_some(())
     })
     .await;
@@ -371,7 +393,7 @@ async fn modified_queued_report_is_quarantined() {
         std::fs::create_dir_all(outbox.join(name)).unwrap();
         std::fs::write(
             outbox.join(name).join("delivery.json"),
-            manifest.to_string(),
+            json!({ "version": 1, "data": manifest }).to_string(),
         )
         .unwrap();
     }
@@ -382,25 +404,31 @@ async fn modified_queued_report_is_quarantined() {
     });
     let control = &fixture.control;
     control.audit_log.start_reports(vec![plan], vec![archive]);
-    let standing = wait::for_some("the new one arrived", WAIT_LIMIT, async || {
-        let standing = control.audit_log.status(&fixture.ada).await.unwrap();
-        let delivery = standing.deliveries.into_iter().next()?;
+    let status = wait::for_some("the new one arrived", WAIT_LIMIT, async || {
+        let status = control.audit_log.status(&fixture.ada).await.unwrap();
+        let delivery = status.deliveries.into_iter().next()?;
         (delivery.last.is_some() && delivery.waiting == 0).then_some(delivery)
     })
     .await;
-    assert_eq!((standing.set_aside, standing.error), (2, None));
+    assert_eq!((status.set_aside, status.error), (2, None));
     assert_eq!(got.lock().unwrap().len(), 3);
     let aside = made(&fixture, "audit_report_set_aside").await;
     assert_eq!(aside.len(), 2);
-    let lost = aside.iter().find(|it| it.sent["report"] == "lost").unwrap();
+    let lost = aside
+        .iter()
+        .find(|entry| entry.sent["report"] == "lost")
+        .unwrap();
     assert_eq!(lost.outcome, Some(Outcome::Failed));
     assert!(lost.text.contains("lost.pdf was lost"), "{}", lost.text);
     for name in ["00000000000001-lost", "00000000000002-torn"] {
         assert!(outbox.join(".aside").join(name).is_dir(), "{name} is kept");
         assert!(!outbox.join(name).exists());
     }
-    let recorded = control.monitor.problems(&fixture.ada);
-    let recorded: Vec<&str> = recorded.iter().map(|(_, it)| it.code.as_str()).collect();
+    let recorded = control.monitor.issues(&fixture.ada);
+    let recorded: Vec<&str> = recorded
+        .iter()
+        .map(|(_, issue)| issue.code.as_str())
+        .collect();
     assert!(recorded.contains(&"audit-report-fails"), "{recorded:?}");
 }
 
@@ -436,19 +464,23 @@ async fn rejected_report_does_not_block_later_ones() {
     let manifest = json!({ "report": "large", "due": fixture.control.now().minus_ms(1), "files": [{
         "name": "large.pdf", "media": "application/pdf", "bytes": 1,
         "sha256": "2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881" }] });
-    std::fs::write(own.join("delivery.json"), manifest.to_string()).unwrap();
+    std::fs::write(
+        own.join("delivery.json"),
+        json!({ "version": 1, "data": manifest }).to_string(),
+    )
+    .unwrap();
     let control = &fixture.control;
     control
         .audit_log
         .start_reports(vec![plan], vec![Arc::new(SelectiveRecipient)]);
-    let standing = wait::for_some("the later one arrived", WAIT_LIMIT, async || {
-        let standing = control.audit_log.status(&fixture.ada).await.unwrap();
-        let delivery = standing.deliveries.into_iter().next()?;
+    let status = wait::for_some("the later one arrived", WAIT_LIMIT, async || {
+        let status = control.audit_log.status(&fixture.ada).await.unwrap();
+        let delivery = status.deliveries.into_iter().next()?;
         (delivery.last.is_some() && delivery.error.is_some()).then_some(delivery)
     })
     .await;
-    assert_eq!((standing.waiting, standing.set_aside), (1, 0));
-    assert!(standing.error.unwrap().contains("413"));
+    assert_eq!((status.waiting, status.set_aside), (1, 0));
+    assert!(status.error.unwrap().contains("413"));
     assert!(own.is_dir(), "it is tried again");
 }
 
@@ -465,11 +497,11 @@ mod sqlite {
         crate::audit_failures::fill_up(&fixture).await;
         let everything = Filter::default();
         for format in Format::ALL {
-            let export = fixture
+            let refused = fixture
                 .control
                 .audit_log
-                .export(&fixture.ada, format, &everything, None);
-            let refused = export.await;
+                .export(&fixture.ada, format, &everything, None)
+                .await;
             assert!(
                 matches!(refused, Err(ControlError::AuditUnavailable { .. })),
                 "{refused:?}"

@@ -8,13 +8,13 @@ use quorate_model::{
     AccessRole, Timestamp,
     audit::{EntryKind, Filter},
 };
-use quorate_test_support::{
+use quorate_test_base::{
     stored::{Part, attack, literal},
     wait,
 };
 
 use crate::{
-    audit_signed::{bundle, export, keys, outside, standing, verified, with_entries},
+    audit_signed::{bundle, export, keys, log_status, outside, verified, with_entries},
     fixture::{Fixture, WAIT_LIMIT, person, promote},
 };
 
@@ -43,9 +43,9 @@ async fn removed(fixture: &Fixture, policy: &Retention) -> Option<u64> {
 /// Waits until the external copy has this many entries.
 async fn wait_for_copy(fixture: &Fixture, size: u64) {
     wait::for_some("the copy has caught up", WAIT_LIMIT, async || {
-        let now = standing(&fixture.control).await;
+        let now = log_status(&fixture.control).await;
         let copy = now.copies.first();
-        copy.is_some_and(|it| it.reaches >= size).then_some(())
+        copy.is_some_and(|copy| copy.reaches >= size).then_some(())
     })
     .await;
 }
@@ -57,24 +57,20 @@ async fn first(fixture: &Fixture) -> u64 {
 #[tokio::test]
 async fn remaining_entries_and_old_checkpoints_verify_after_removal() {
     let elsewhere = tempfile::tempdir().unwrap();
-    let (file, places) = outside(elsewhere.path());
+    let (file, sinks) = outside(elsewhere.path());
     let fixture = with_entries(300).await;
-    fixture
-        .control
-        .audit_log
-        .start_copies(places)
-        .await
-        .unwrap();
+    fixture.control.audit_log.start_copies(sinks).await.unwrap();
     let machine = fixture.control.access.command_line_operator();
     fixture.control.audit_log.sign(&machine).await.unwrap();
     wait_for_copy(&fixture, 301).await;
     for number in 0..300 {
         let text = format!("entry {number}");
-        let written = fixture
+        fixture
             .control
             .audit_log
-            .append_benchmark_entry(&text, Default::default());
-        written.await.unwrap();
+            .append_benchmark_entry(&text, Default::default())
+            .await
+            .unwrap();
     }
     // At first no entry is old; then all are, up to the last complete block that the copy has.
     let now = fixture.control.now();
@@ -126,7 +122,10 @@ async fn remaining_entries_and_old_checkpoints_verify_after_removal() {
     let report = bundle(&part, &public);
     assert!(report.holds(), "{report}");
     assert_eq!(
-        report.removed.as_ref().map(|it| (it.upto, it.entry)),
+        report
+            .removed
+            .as_ref()
+            .map(|removed| (removed.upto, removed.entry)),
         Some((512, recorded.seq))
     );
     // A partial export without the removal entries still verifies.
@@ -155,7 +154,8 @@ async fn remaining_entries_and_old_checkpoints_verify_after_removal() {
             .contains("entries 1 to 512 were deleted by retention"),
         "{report}"
     );
-    let (directory, cluster) = (fixture.directory, fixture.cluster);
+    let directory = fixture.directory;
+    let cluster = fixture.cluster;
     drop(fixture.control);
     let fixture = Fixture::again(directory, cluster).await;
     fixture
@@ -166,7 +166,7 @@ async fn remaining_entries_and_old_checkpoints_verify_after_removal() {
         .unwrap();
     fixture.settled().await;
     fixture.done(&promote("n4")).await;
-    assert_eq!(standing(&fixture.control).await.trouble, None);
+    assert_eq!(log_status(&fixture.control).await.trouble, None);
     fixture.control.stop().await;
 
     // Removed entries cannot be replaced: every root covers their hashes.
@@ -213,18 +213,18 @@ async fn hold_keeps_entries_until_released() {
     let vera = person("vera", AccessRole::Viewer);
     let refused = control
         .audit_administration
-        .add_hold(&vera, (None, None), "case 12")
+        .add_hold(&vera, None, None, "case 12")
         .await;
     assert!(matches!(refused, Err(ControlError::NotAllowed { .. })));
     let now = control.now();
     let backwards =
         control
             .audit_administration
-            .add_hold(&fixture.ada, (Some(now), Some(now)), "case 12");
+            .add_hold(&fixture.ada, Some(now), Some(now), "case 12");
     assert!(matches!(backwards.await, Err(ControlError::Invalid { .. })));
     let hold = control
         .audit_administration
-        .add_hold(&fixture.ada, (None, None), "case 12")
+        .add_hold(&fixture.ada, None, None, "case 12")
         .await
         .unwrap();
     assert_eq!(
@@ -251,10 +251,13 @@ async fn hold_keeps_entries_until_released() {
         .entries()
         .await
         .into_iter()
-        .map(|it| it.action)
+        .map(|entry| entry.action)
         .collect();
     for action in ["audit_hold_added", "audit_hold_released"] {
-        assert!(actions.iter().any(|it| it == action), "{actions:?}");
+        assert!(
+            actions.iter().any(|recorded| recorded == action),
+            "{actions:?}"
+        );
     }
 }
 
@@ -262,12 +265,12 @@ async fn hold_keeps_entries_until_released() {
 async fn uncopied_entries_are_not_removed() {
     let elsewhere = tempfile::tempdir().unwrap();
     let missing = elsewhere.path().join("missing").join("file");
-    let place: Arc<dyn AuditSink> = Arc::new(FileSink::new(missing));
+    let sink: Arc<dyn AuditSink> = Arc::new(FileSink::new(missing));
     let fixture = with_entries(600).await;
     fixture
         .control
         .audit_log
-        .start_copies(vec![place])
+        .start_copies(vec![sink])
         .await
         .unwrap();
     assert_eq!(
@@ -302,7 +305,7 @@ async fn entries_are_archived_before_removal() {
     let entries = fixture.entries().await;
     let recorded = entries
         .iter()
-        .find(|it| it.action == "audit_entries_removed")
+        .find(|entry| entry.action == "audit_entries_removed")
         .unwrap();
     let name = recorded.sent["archive"].as_str().unwrap();
     let bytes = std::fs::read(folder.path().join(name)).unwrap();

@@ -15,9 +15,9 @@ use quorate_audit_verify::{
 use quorate_control::{AuditSink, Control, ControlError, Export, FileSink, Format, verify_log};
 use quorate_model::{
     AccessRole,
-    audit::{EntryKind, Filter, LogStatus},
+    audit::{AuditAction, EntryKind, Filter, LogStatus},
 };
-use quorate_test_support::{
+use quorate_test_base::{
     stored::{attack, edit_entry, literal},
     wait,
 };
@@ -31,10 +31,11 @@ pub async fn with_entries(more: u32) -> Fixture {
         let control = fixture.control.clone();
         tokio::spawn(async move {
             let peer = source(&format!("10.7.{}.{}", number / 250, number % 250));
-            let refused = control
+            control
                 .access
-                .record_refusal("forged_origin", "=1+1 refused", &peer);
-            refused.await.unwrap();
+                .record_refusal(AuditAction::CrossSite, "=1+1 refused", &peer)
+                .await
+                .unwrap();
         })
     });
     for writer in writers.collect::<Vec<_>>() {
@@ -73,11 +74,12 @@ pub async fn export(
 }
 
 pub async fn made(fixture: &Fixture, format: Format, filter: &Filter, upto: Option<u64>) -> Export {
-    let exported = fixture
+    fixture
         .control
         .audit_log
-        .export(&fixture.ada, format, filter, upto);
-    exported.await.unwrap()
+        .export(&fixture.ada, format, filter, upto)
+        .await
+        .unwrap()
 }
 
 pub fn bytes(export: &mut Export) -> Vec<u8> {
@@ -92,7 +94,7 @@ pub fn bundle(bytes: &[u8], keys: &[VerifierKey]) -> Report {
     verify::bundle(std::io::Cursor::new(bytes), known).unwrap()
 }
 
-pub async fn standing(control: &Control) -> LogStatus {
+pub async fn log_status(control: &Control) -> LogStatus {
     let operator = control.access.command_line_operator();
     control.audit_log.status(&operator).await.unwrap()
 }
@@ -101,7 +103,7 @@ pub async fn standing(control: &Control) -> LogStatus {
 async fn signs_log_while_running_and_at_shutdown() {
     let fixture = with_entries(300).await;
     let signed = wait::for_some("everything is signed", WAIT_LIMIT, async || {
-        let now = standing(&fixture.control).await;
+        let now = log_status(&fixture.control).await;
         (now.signed == now.entries).then_some(now)
     })
     .await;
@@ -174,7 +176,7 @@ async fn refuses_to_write_to_log_that_contradicts_checkpoint() {
         assert!(problem.hint.contains(words), "{problem:?}");
         assert!(fixture.cluster.sent().is_empty());
         assert!(fixture.control.ready().await.is_err());
-        let shown = standing(&fixture.control).await.trouble.unwrap();
+        let shown = log_status(&fixture.control).await.trouble.unwrap();
         assert!(shown.contains(words), "{shown}");
         assert!(!fixture.entries().await.is_empty(), "reading goes on");
         fixture.control.stop().await;
@@ -193,7 +195,7 @@ async fn entry_changed_at_runtime_is_detected_by_next_start() {
         ..
     } = Fixture::again(directory, cluster).await;
     let trouble = wait::for_some("the change is found", WAIT_LIMIT, async || {
-        standing(&control).await.trouble
+        log_status(&control).await.trouble
     })
     .await;
     assert!(trouble.contains("the log was changed"), "{trouble}");
@@ -204,27 +206,22 @@ async fn entry_changed_at_runtime_is_detected_by_next_start() {
 
 pub fn outside(directory: &Path) -> (PathBuf, Vec<Arc<dyn AuditSink>>) {
     let file = directory.join("outside.checkpoints");
-    let place: Arc<dyn AuditSink> = Arc::new(FileSink::new(file.clone()));
-    (file, vec![place])
+    let sink: Arc<dyn AuditSink> = Arc::new(FileSink::new(file.clone()));
+    (file, vec![sink])
 }
 
 /// The newest entries were deleted, with their checkpoints: brandonrc/mobula#59.
 #[tokio::test]
 async fn external_copy_is_complete_and_reveals_truncation() {
     let elsewhere = tempfile::tempdir().unwrap();
-    let (file, places) = outside(elsewhere.path());
+    let (file, sinks) = outside(elsewhere.path());
     let fixture = with_entries(20).await;
-    fixture
-        .control
-        .audit_log
-        .start_copies(places)
-        .await
-        .unwrap();
+    fixture.control.audit_log.start_copies(sinks).await.unwrap();
     let now = wait::for_some("the copy has caught up", WAIT_LIMIT, async || {
-        let now = standing(&fixture.control).await;
+        let now = log_status(&fixture.control).await;
         now.copies
             .first()
-            .is_some_and(|it| it.behind == 0 && it.reaches == 21)
+            .is_some_and(|copy| copy.behind == 0 && copy.reaches == 21)
             .then_some(now)
     })
     .await;
@@ -240,7 +237,8 @@ async fn external_copy_is_complete_and_reveals_truncation() {
     );
 
     // The attacker deletes the newest entries and every checkpoint that covers them.
-    let (directory, cluster) = (fixture.directory, fixture.cluster);
+    let directory = fixture.directory;
+    let cluster = fixture.cluster;
     drop(fixture.control);
     let cut = "DELETE FROM entries WHERE seq > 1; DELETE FROM checkpoints WHERE size > 1;
                DELETE FROM copies";
@@ -254,17 +252,19 @@ async fn external_copy_is_complete_and_reveals_truncation() {
 
     // Quorate finds it at every start, and appends nothing to the copy that proves it.
     let before = std::fs::read_to_string(&file).unwrap();
-    let (mut directory, mut cluster) = (directory, cluster);
+    let mut directory = directory;
+    let mut cluster = cluster;
     for _ in 0..2 {
         let fixture = Fixture::again(directory, cluster).await;
         let control = fixture.control;
-        (directory, cluster) = (fixture.directory, fixture.cluster);
+        directory = fixture.directory;
+        cluster = fixture.cluster;
         control
             .audit_log
             .start_copies(outside(elsewhere.path()).1)
             .await
             .unwrap();
-        let trouble = standing(&control).await.trouble.unwrap();
+        let trouble = log_status(&control).await.trouble.unwrap();
         assert!(trouble.contains("it reaches entry 22"), "{trouble}");
         assert!(control.ready().await.is_err());
         control.stop().await;
@@ -275,20 +275,20 @@ async fn external_copy_is_complete_and_reveals_truncation() {
 #[tokio::test]
 async fn failing_copy_is_audited_and_lags() {
     let elsewhere = tempfile::tempdir().unwrap();
-    let place: Arc<dyn AuditSink> =
+    let sink: Arc<dyn AuditSink> =
         Arc::new(FileSink::new(elsewhere.path().join("missing").join("file")));
     let fixture = with_entries(2).await;
     fixture
         .control
         .audit_log
-        .start_copies(vec![place])
+        .start_copies(vec![sink])
         .await
         .unwrap();
     let now = wait::for_some("it is behind", WAIT_LIMIT, async || {
-        let now = standing(&fixture.control).await;
+        let now = log_status(&fixture.control).await;
         now.copies
             .first()
-            .is_some_and(|it| it.error.is_some())
+            .is_some_and(|copy| copy.error.is_some())
             .then_some(now)
     })
     .await;
@@ -308,9 +308,9 @@ async fn failing_copy_is_audited_and_lags() {
 #[tokio::test]
 async fn copies_of_another_log_are_not_accepted() {
     let elsewhere = tempfile::tempdir().unwrap();
-    let (file, places) = outside(elsewhere.path());
+    let (file, sinks) = outside(elsewhere.path());
     let other = with_entries(1).await;
-    other.control.audit_log.start_copies(places).await.unwrap();
+    other.control.audit_log.start_copies(sinks).await.unwrap();
     other.control.stop().await;
     let fixture = with_entries(1).await;
     fixture
@@ -321,7 +321,7 @@ async fn copies_of_another_log_are_not_accepted() {
         .unwrap();
     // Comparing it with the log before the first copy finds it; nothing is copied there.
     for _ in 0..2 {
-        let now = standing(&fixture.control).await;
+        let now = log_status(&fixture.control).await;
         let error = now.copies[0].error.clone().unwrap_or_default();
         assert!(error.contains("another log"), "{error}");
         assert_eq!(now.trouble, None);
@@ -376,10 +376,13 @@ async fn old_key_signs_its_successor_on_rotation() {
         .entries()
         .await
         .into_iter()
-        .map(|it| it.action)
+        .map(|entry| entry.action)
         .collect();
     for action in ["audit_key_added", "audit_key_retired"] {
-        assert!(actions.iter().any(|it| it == action), "{actions:?}");
+        assert!(
+            actions.iter().any(|recorded| recorded == action),
+            "{actions:?}"
+        );
     }
     let bob = person("bob", AccessRole::Operator);
     assert!(control.audit_administration.add_key(&bob).await.is_err());

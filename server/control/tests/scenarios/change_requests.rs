@@ -5,7 +5,7 @@ use quorate_model::{
     AccessRole, Action, ChangeState, ClusterSelector, Grant, ReasonCode,
     audit::{EntryKind, Outcome},
 };
-use quorate_simulated::Cluster;
+use quorate_simulated::SimulatedCluster;
 
 use crate::fixture::{
     CLUSTER, Fixture, assert_ended, demote, granted, person, promote, remove, settings, transfer,
@@ -117,7 +117,7 @@ static ACTION_PROMOTE: std::sync::LazyLock<Action> = std::sync::LazyLock::new(||
 
 #[tokio::test]
 async fn read_only_mode_rejects_changes() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     let directory = tempfile::tempdir().unwrap();
     let mut settings = settings(directory.path(), &cluster);
     settings.read_only = true;
@@ -190,11 +190,12 @@ async fn checks_permission_first_per_cluster_and_tag() {
 
     let action = remove("n4");
     let asked = fixture.decided(&fixture.ada, &action).await;
-    let refused = fixture
+    fixture
         .control
         .changes
-        .submit(&operator, CLUSTER, &action, &asked);
-    refused.await.unwrap_err();
+        .submit(&operator, CLUSTER, &action, &asked)
+        .await
+        .unwrap_err();
     let story = fixture.story().await;
     let recorded = |entry: &quorate_model::audit::Entry| {
         (

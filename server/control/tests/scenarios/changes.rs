@@ -7,8 +7,8 @@ use quorate_model::{
     Action, ChangeState, EventKind, Origin, Role, StepState,
     audit::{EntryKind, Outcome},
 };
-use quorate_simulated::{Cluster, Fault};
-use quorate_test_support::wait;
+use quorate_simulated::{Fault, SimulatedCluster};
+use quorate_test_base::wait;
 
 use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, assert_ended, promote, transfer};
 
@@ -97,7 +97,8 @@ async fn promotes_learner_and_confirms_by_polling() {
 #[tokio::test]
 async fn change_rejected_by_backend_ends_as_failed() {
     let fixture = Fixture::small().await;
-    let (code, text) = ("busy".to_owned(), "try later".to_owned());
+    let code = "busy".to_owned();
+    let text = "try later".to_owned();
     fixture.cluster.next_change(Fault::Refuse { code, text });
     let change = fixture.done(&promote("n4")).await;
     assert_ended(
@@ -114,7 +115,7 @@ async fn change_rejected_by_backend_ends_as_failed() {
 
 #[tokio::test]
 async fn leader_crash_during_transfer_is_handled() {
-    let fixture = Fixture::of(Cluster::healthy(5, 0)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(5, 0)).await;
     fixture.cluster.apply_after(Duration::from_secs(3_600));
     let change = fixture.ask(&fixture.ada, &transfer("n2")).await.unwrap();
     fixture.wait_until_sent().await;
@@ -160,7 +161,7 @@ async fn accepted_but_unfinished_change_waits_with_reason() {
 
 #[tokio::test]
 async fn runs_one_change_at_a_time_besides_snapshots() {
-    let fixture = Fixture::of(Cluster::healthy(3, 2)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(3, 2)).await;
     fixture.cluster.apply_after(Duration::from_secs(3_600));
     let first = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
     let error = fixture.ask(&fixture.ada, &promote("n5")).await.unwrap_err();

@@ -6,14 +6,14 @@ use quorate_control::{
     ChangeParameters, ClusterSetup, Control, ControlError, Operator, PollIntervals, SessionRecord,
     Settings, Snapshot,
 };
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::{
     AccessRole, Action, Actor, AuthMethod, Change, ChangeState, ClusterName, ClusterView, Grant,
     HostCommands, Kind, LeaderStatus, Registration, Source, Thresholds,
     audit::{Entry, EntryKind, Filter},
 };
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 
 pub const CLUSTER: &str = "blue";
 /// Generous, because the machine may be slow and busy.
@@ -21,7 +21,7 @@ pub const WAIT_LIMIT: wait::Limit = wait::seconds(90).every_ms(20);
 
 pub struct Fixture {
     pub control: Control,
-    pub cluster: Cluster,
+    pub cluster: SimulatedCluster,
     pub directory: tempfile::TempDir,
     pub ada: Operator,
 }
@@ -29,15 +29,15 @@ pub struct Fixture {
 impl Fixture {
     /// Three voters and a learner, polled and in sync.
     pub async fn small() -> Self {
-        Self::of(Cluster::healthy(3, 1)).await
+        Self::of(SimulatedCluster::healthy(3, 1)).await
     }
 
-    pub async fn of(cluster: Cluster) -> Self {
+    pub async fn of(cluster: SimulatedCluster) -> Self {
         Self::with(cluster, |_| {}).await
     }
 
     /// With other settings than usual.
-    pub async fn with(cluster: Cluster, change: impl FnOnce(&mut Settings)) -> Self {
+    pub async fn with(cluster: SimulatedCluster, change: impl FnOnce(&mut Settings)) -> Self {
         cluster.status_timeout(Duration::from_millis(300));
         let directory = tempfile::tempdir().unwrap();
         let mut settings = settings(directory.path(), &cluster);
@@ -54,14 +54,14 @@ impl Fixture {
     }
 
     /// Restarts Quorate in the directory of a stopped one, once that has released its files.
-    pub async fn again(directory: tempfile::TempDir, cluster: Cluster) -> Self {
+    pub async fn again(directory: tempfile::TempDir, cluster: SimulatedCluster) -> Self {
         Self::again_with(directory, cluster, |_| {}).await
     }
 
     /// Restarts it with other settings than usual.
     pub async fn again_with(
         directory: tempfile::TempDir,
-        cluster: Cluster,
+        cluster: SimulatedCluster,
         change: impl Fn(&mut Settings),
     ) -> Self {
         let control = wait::for_some(
@@ -92,7 +92,7 @@ impl Fixture {
     }
 
     /// Stops Quorate; another one can start with its files.
-    pub async fn stop(self) -> (tempfile::TempDir, Cluster) {
+    pub async fn stop(self) -> (tempfile::TempDir, SimulatedCluster) {
         self.control.stop().await;
         (self.directory, self.cluster)
     }
@@ -158,7 +158,8 @@ impl Fixture {
     }
 
     pub async fn ended(&self, change: &Change) -> Change {
-        let (changes, id) = (&self.control.changes, &change.id.0);
+        let changes = &self.control.changes;
+        let id = &change.id.0;
         let read = || async move { changes.get(&self.ada, id).await.unwrap() };
         wait::for_value("the change ends", WAIT_LIMIT, read, |now| {
             now.state.is_final()
@@ -182,8 +183,12 @@ impl Fixture {
 
     /// All snapshots, newest first.
     pub async fn snapshots(&self) -> Vec<Snapshot> {
-        let page = self.control.snapshots.list(&self.ada, None, None, 1_000);
-        page.await.unwrap().items
+        self.control
+            .snapshots
+            .list(&self.ada, None, None, 1_000)
+            .await
+            .unwrap()
+            .items
     }
 
     /// All entries of the audit log.
@@ -214,12 +219,12 @@ impl Fixture {
     }
 }
 
-pub fn settings(directory: &std::path::Path, cluster: &Cluster) -> Settings {
+pub fn settings(directory: &std::path::Path, cluster: &SimulatedCluster) -> Settings {
     settings_with(directory, cluster.driver())
 }
 
 pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Settings {
-    quorate_test_support::postgres::attach_if_selected(directory);
+    quorate_test_base::postgres::attach_if_selected(directory);
     Settings {
         data_dir: directory.to_owned(),
         read_only: false,
@@ -238,6 +243,7 @@ pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Se
                 hosts: HostCommands::default(),
             },
             driver,
+            seeds: Vec::new(),
             join_allowed: vec!["10.0.0.0/16:7000".to_owned()],
             polling: PollIntervals::default(),
         }],

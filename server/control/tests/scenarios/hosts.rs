@@ -7,8 +7,8 @@ use quorate_model::{
     AccessRole, ClusterSelector, Expect, Goal, Grant, Kind, MaintenanceEnd, MaintenanceRequest,
     MaintenanceState, MaintenanceTarget, Plan, PlanState, RebootProof, Task,
 };
-use quorate_simulated::Cluster;
-use quorate_test_support::{dns::Dns, wait};
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 
 use crate::{
     fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, settings},
@@ -17,9 +17,9 @@ use crate::{
 };
 
 /// `green` has the three hosts of `blue`, and a fourth one with its learner.
-async fn shared_hosts() -> (Fixture, Cluster) {
-    let green = Cluster::healthy(3, 1);
-    let fixture = Fixture::with(Cluster::healthy(3, 0), |first| {
+async fn shared_hosts() -> (Fixture, SimulatedCluster) {
+    let green = SimulatedCluster::healthy(3, 1);
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 0), |first| {
         let mut other = settings(&first.data_dir, &green).clusters;
         other[0].registration.name = "green".into();
         first.clusters.append(&mut other);
@@ -127,7 +127,8 @@ async fn each_audit_entry_has_only_its_own_cluster() {
 #[tokio::test]
 async fn hidden_host_looks_like_an_unknown_one() {
     let (fixture, _) = shared_hosts().await;
-    let (service, mia) = (&fixture.control.maintenance, admin_of(CLUSTER));
+    let service = &fixture.control.maintenance;
+    let mia = admin_of(CLUSTER);
     for host in ["10.0.0.4", "10.0.0.99"] {
         let target = MaintenanceTarget::Host {
             host: host.to_owned(),
@@ -290,13 +291,34 @@ async fn forced_end_is_no_return() {
 }
 
 mod full {
+    use std::{net::IpAddr, sync::Arc};
+
+    use async_trait::async_trait;
+    use parking_lot::Mutex;
+    use quorate_driver_api::NameResolver;
+
     use super::*;
+
+    /// Has the address of `db.lab.test`; without one, lookups fail.
+    #[derive(Default)]
+    struct OneName(Mutex<Option<IpAddr>>);
+
+    #[async_trait]
+    impl NameResolver for OneName {
+        async fn addresses_of(&self, host: &str) -> Vec<IpAddr> {
+            let address = *self.0.lock();
+            address
+                .filter(|_| host == "db.lab.test")
+                .into_iter()
+                .collect()
+        }
+    }
 
     #[tokio::test]
     async fn changed_or_failed_lookup_frees_no_member() {
-        let dns = Dns::start().await;
-        let fixture = Fixture::with(Cluster::healthy(3, 1), |settings| {
-            settings.resolver = Some(dns.address)
+        let dns = Arc::new(OneName::default());
+        let fixture = Fixture::with(SimulatedCluster::healthy(3, 1), |settings| {
+            settings.resolver = Some(dns.clone())
         })
         .await;
         let target = MaintenanceTarget::Host {
@@ -307,9 +329,9 @@ mod full {
             ..request("")
         };
         let let_answer_expire = || tokio::time::sleep(Duration::from_secs(6));
-        dns.host_at("db.lab.test.", [10, 0, 0, 2].into());
+        *dns.0.lock() = Some([10, 0, 0, 2].into());
         grant(&fixture, &request).await;
-        dns.host_at("db.lab.test.", [10, 0, 0, 4].into());
+        *dns.0.lock() = Some([10, 0, 0, 4].into());
         let_answer_expire().await;
         let extended = grant(&fixture, &request).await;
         let names: Vec<&str> = extended
@@ -319,7 +341,7 @@ mod full {
             .collect();
         assert_eq!(names, ["n2", "n4"]);
         end_at_once(&fixture, &extended).await;
-        drop(dns);
+        *dns.0.lock() = None;
         let_answer_expire().await;
         assert_eq!(grant(&fixture, &request).await.members[0].name, "n4");
     }

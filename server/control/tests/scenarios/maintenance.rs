@@ -7,8 +7,8 @@ use quorate_model::{
     MaintenanceEnd, MaintenanceRequest, MaintenanceState, MaintenanceTarget, ReasonCode, Severity,
     StopPreview,
 };
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 
 use crate::{
     approvals::HOUR_MS,
@@ -79,17 +79,20 @@ pub async fn blocked(fixture: &Fixture, request: &MaintenanceRequest) -> StopPre
 
 #[track_caller]
 pub fn assert_refused_for(preview: &StopPreview, code: ReasonCode) {
-    let verdicts = preview.clusters.iter();
-    let mut refusals = verdicts.flat_map(|verdict| verdict.checks_of(Level::Refuse));
+    let mut refusals = preview
+        .clusters
+        .iter()
+        .flat_map(|verdict| verdict.checks_of(Level::Refuse));
     assert!(refusals.any(|check| check.code == code), "{preview:#?}");
 }
 
 pub async fn end(fixture: &Fixture, maintenance: &Maintenance, how: MaintenanceEnd) -> Maintenance {
-    let ended = fixture
+    fixture
         .control
         .maintenance
-        .end(&fixture.ada, &maintenance.id, how);
-    ended.await.unwrap()
+        .end(&fixture.ada, &maintenance.id, how)
+        .await
+        .unwrap()
 }
 
 /// Saves the wait of an ordinary end.
@@ -102,11 +105,12 @@ pub async fn end_at_once(fixture: &Fixture, maintenance: &Maintenance) {
 }
 
 pub async fn current(fixture: &Fixture, maintenance: &Maintenance) -> Maintenance {
-    let found = fixture
+    fixture
         .control
         .maintenance
-        .get(&fixture.ada, &maintenance.id);
-    found.await.unwrap()
+        .get(&fixture.ada, &maintenance.id)
+        .await
+        .unwrap()
 }
 
 pub async fn wait_for_state(
@@ -117,7 +121,10 @@ pub async fn wait_for_state(
     wait::for_some(
         &format!("the maintenance is {state:?}"),
         WAIT_LIMIT,
-        async || Some(current(fixture, maintenance).await).filter(|it| it.state == state),
+        async || {
+            Some(current(fixture, maintenance).await)
+                .filter(|maintenance| maintenance.state == state)
+        },
     )
     .await
 }
@@ -135,8 +142,8 @@ pub async fn kill(fixture: &Fixture, member: &str) -> ClusterView {
 
 /// Two clusters of three voters on the same three hosts.
 async fn two_clusters() -> Fixture {
-    Fixture::with(Cluster::healthy(3, 0), |first| {
-        let mut other = settings(&first.data_dir, &Cluster::healthy(3, 0)).clusters;
+    Fixture::with(SimulatedCluster::healthy(3, 0), |first| {
+        let mut other = settings(&first.data_dir, &SimulatedCluster::healthy(3, 0)).clusters;
         other[0].registration.name = OTHER_CLUSTER.into();
         first.clusters.append(&mut other);
     })
@@ -145,13 +152,16 @@ async fn two_clusters() -> Fixture {
 
 fn reserved_in(fixture: &Fixture, cluster: &str) -> Vec<String> {
     let view = fixture.control.monitor.view_now(&fixture.ada, cluster);
-    let reservations = view.unwrap().maintenance.into_iter();
-    reservations.map(|it| it.member.0).collect()
+    view.unwrap()
+        .maintenance
+        .into_iter()
+        .map(|reservation| reservation.member.0)
+        .collect()
 }
 
 #[tokio::test]
 async fn second_voter_waits_although_quorum_would_hold() {
-    let fixture = Fixture::of(Cluster::healthy(5, 1)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(5, 1)).await;
     let first = grant(&fixture, &request("n2")).await;
     let preview = blocked(&fixture, &request("n3")).await;
     assert_refused_for(&preview, ReasonCode::InMaintenance);
@@ -164,7 +174,7 @@ async fn second_voter_waits_although_quorum_would_hold() {
 
 #[tokio::test]
 async fn exactly_one_concurrent_request_is_granted() {
-    let fixture = Fixture::of(Cluster::healthy(5, 0)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(5, 0)).await;
     let requests = ["n1", "n2", "n3", "n4", "n5"].map(request);
     let results = join_all(requests.iter().map(|request| start(&fixture, request))).await;
     let is_blocked = |result: &&Result<_, _>| matches!(result, Err(ControlError::Blocked { .. }));
@@ -177,8 +187,12 @@ async fn host_is_granted_in_all_clusters_or_none() {
     let fixture = two_clusters().await;
     let other = grant(&fixture, &request_in(OTHER_CLUSTER, "n2")).await;
     let preview = blocked(&fixture, &host_request(None)).await;
-    let blocking = preview.clusters.iter().filter(|verdict| !verdict.ready);
-    let blocking: Vec<_> = blocking.map(|verdict| verdict.cluster.as_str()).collect();
+    let blocking: Vec<_> = preview
+        .clusters
+        .iter()
+        .filter(|verdict| !verdict.ready)
+        .map(|verdict| verdict.cluster.as_str())
+        .collect();
     assert_eq!(blocking, [OTHER_CLUSTER]);
     assert!(reserved_in(&fixture, CLUSTER).is_empty());
 
@@ -248,13 +262,17 @@ async fn leadership_moves_before_the_grant() {
 async fn running_member_in_maintenance_counts_as_stopped() {
     let fixture = Fixture::small().await;
     let refusals = async |action: Action| -> Vec<ReasonCode> {
-        let preview = fixture
+        fixture
             .control
             .changes
-            .preview(&fixture.ada, CLUSTER, &action);
-        let checks = preview.await.unwrap().checks.into_iter();
-        let refusals = checks.filter(|check| check.level == Level::Refuse);
-        refusals.map(|check| check.code).collect()
+            .preview(&fixture.ada, CLUSTER, &action)
+            .await
+            .unwrap()
+            .checks
+            .into_iter()
+            .filter(|check| check.level == Level::Refuse)
+            .map(|check| check.code)
+            .collect()
     };
     assert!(refusals(remove("n2")).await.is_empty());
     grant(&fixture, &request("n3")).await;
@@ -269,7 +287,7 @@ async fn running_member_in_maintenance_counts_as_stopped() {
 
 #[tokio::test]
 async fn own_failure_is_muted_and_another_is_critical() {
-    let fixture = Fixture::of(Cluster::healthy(5, 0)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(5, 0)).await;
     let receiver = Receiver::new();
     notify(&fixture, &receiver).await;
     grant(&fixture, &request("n2")).await;
@@ -280,11 +298,12 @@ async fn own_failure_is_muted_and_another_is_critical() {
 
     kill(&fixture, "n4").await;
     let is_critical = |view: &ClusterView| {
-        let mut issues = view.issues.iter();
-        issues.any(|it| it.member == Some("n4".into()) && it.severity == Severity::Critical)
+        view.issues
+            .iter()
+            .any(|issue| issue.member == Some("n4".into()) && issue.severity == Severity::Critical)
     };
     fixture.wait_for_view(is_critical).await;
-    receiver.wait_for_reports(N4_SILENT, (1, 0)).await;
+    receiver.wait_for_reports(N4_SILENT, 1, 0).await;
     assert_eq!(receiver.reports_about(N2_SILENT), (0, 0));
     assert_eq!(
         receiver.reports_about((IssueCode::InMaintenance, Some("n2"))),
@@ -305,7 +324,7 @@ async fn only_the_down_voter_may_stop() {
 #[tokio::test]
 async fn one_or_two_voters_are_refused_at_once() {
     for voters in [1, 2] {
-        let fixture = Fixture::of(Cluster::healthy(voters, 0)).await;
+        let fixture = Fixture::of(SimulatedCluster::healthy(voters, 0)).await;
         let waiting = MaintenanceRequest {
             wait_ms: Some(HOUR_MS),
             ..request("n1")
@@ -322,7 +341,7 @@ async fn one_or_two_voters_are_refused_at_once() {
 
 #[tokio::test]
 async fn only_administrators_force_and_it_is_audited() {
-    let fixture = Fixture::of(Cluster::healthy(2, 0)).await;
+    let fixture = Fixture::of(SimulatedCluster::healthy(2, 0)).await;
     let forced = MaintenanceRequest {
         force: true,
         ..request("n2")
@@ -332,7 +351,11 @@ async fn only_administrators_force_and_it_is_audited() {
     assert!(matches!(refused, Err(ControlError::NotAllowed { .. })));
     let maintenance = grant(&fixture, &forced).await;
     let entries = fixture.entries().await;
-    assert!(entries.iter().any(|it| it.action == "maintenance_forced"));
+    assert!(
+        entries
+            .iter()
+            .any(|entry| entry.action == "maintenance_forced")
+    );
 
     let how = MaintenanceEnd::FORCE;
     let refused = fixture

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorate_control::{Attention, Control};
 use quorate_model::{AccessRole, EventKind, IssueCode, LeaderStatus, Verdict};
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 use sqlx::{Connection as _, Executor as _, SqliteConnection};
 
 use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, person, settings};
@@ -55,7 +55,7 @@ async fn reports_leader_loss_and_following_election() {
 /// Members that answer only the second poll must not appear in the history as lost.
 #[tokio::test]
 async fn e2_incomplete_first_poll_leaves_no_history() {
-    let cluster = Cluster::healthy(3, 0);
+    let cluster = SimulatedCluster::healthy(3, 0);
     cluster.hide("n2");
     cluster.hide("n3");
     let directory = tempfile::tempdir().unwrap();
@@ -108,7 +108,8 @@ async fn time_polls(fixture: &Fixture, count: u64) -> Duration {
 
 #[tokio::test]
 async fn search_returns_the_best_clusters_by_keywords() {
-    let (blue, green) = (Cluster::healthy(3, 0), Cluster::healthy(3, 1));
+    let blue = SimulatedCluster::healthy(3, 0);
+    let green = SimulatedCluster::healthy(3, 1);
     let directory = tempfile::tempdir().unwrap();
     let mut both = settings(directory.path(), &blue);
     let mut second = settings(directory.path(), &green).clusters;
@@ -127,7 +128,9 @@ async fn search_returns_the_best_clusters_by_keywords() {
     for word in [address.as_str(), "promote"] {
         for (is_wanted, expected) in [(true, "green"), (false, CLUSTER)] {
             let rank = |keywords: &str| keywords.contains(word) == is_wanted;
-            let found = control.monitor.search(&ada, 1, |_, it| rank(it));
+            let found = control
+                .monitor
+                .search(&ada, 1, |_, keywords| rank(keywords));
             let names: Vec<&str> = found.iter().map(|view| view.name.as_str()).collect();
             assert_eq!(names, [expected], "{word}");
         }
@@ -136,7 +139,8 @@ async fn search_returns_the_best_clusters_by_keywords() {
 
 #[tokio::test]
 async fn sorts_leaderless_cluster_before_intolerant_one() {
-    let (brink, leaderless) = (Cluster::healthy(3, 0), Cluster::healthy(3, 0));
+    let brink = SimulatedCluster::healthy(3, 0);
+    let leaderless = SimulatedCluster::healthy(3, 0);
     leaderless.election_timeout(Duration::from_secs(600));
     let directory = tempfile::tempdir().unwrap();
     let mut both = settings(directory.path(), &brink);
@@ -170,7 +174,7 @@ async fn sorts_leaderless_cluster_before_intolerant_one() {
 
 #[tokio::test]
 async fn pushed_event_triggers_immediate_poll() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     cluster.push_changes();
     let fixture = Fixture::of(cluster).await;
     let mut ticks = fixture
@@ -292,8 +296,10 @@ mod sqlite {
             }
             fixture
                 .wait_for_view(|view| {
-                    let mut issues = view.issues.iter();
-                    issues.any(|it| it.code == IssueCode::MemberUnreachable) == silent
+                    view.issues
+                        .iter()
+                        .any(|issue| issue.code == IssueCode::MemberUnreachable)
+                        == silent
                 })
                 .await;
             took.push(time_polls(&fixture, 5).await);

@@ -10,7 +10,7 @@ use quorate_control::{Notification, NotificationReceiver, ReceiverSettings};
 use quorate_model::{
     AccessRole, Action, ActivityQuery, ClusterSelector, Grant, Issue, IssueCode, MemberId, Severity,
 };
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 
 use crate::{
     fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, person},
@@ -57,17 +57,18 @@ impl Receiver {
         let accepted = self.accepted.lock().unwrap();
         let issues = accepted
             .iter()
-            .flat_map(|notification| &notification.issues);
-        let issues = issues.filter(|issue| {
-            issue.issue.code == code && issue.issue.member.as_ref().map(MemberId::as_str) == member
-        });
+            .flat_map(|notification| &notification.issues)
+            .filter(|issue| {
+                issue.issue.code == code
+                    && issue.issue.member.as_ref().map(MemberId::as_str) == member
+            });
         let (ended, started): (Vec<_>, Vec<_>) = issues.partition(|issue| issue.ended_at.is_some());
         (started.len(), ended.len())
     }
 
-    pub async fn wait_for_reports(&self, subject: Subject, expected: (usize, usize)) {
+    pub async fn wait_for_reports(&self, subject: Subject, firing: usize, resolved: usize) {
         wait::for_some("the receiver is notified", WAIT_LIMIT, async || {
-            (self.reports_about(subject) == expected).then_some(())
+            (self.reports_about(subject) == (firing, resolved)).then_some(())
         })
         .await;
     }
@@ -100,12 +101,12 @@ pub async fn notify(fixture: &Fixture, receiver: &Arc<Receiver>) {
 
 /// The issue about the receiver, as an administrator sees it.
 fn failure(fixture: &Fixture) -> Option<Issue> {
-    let mut own = fixture
+    fixture
         .control
         .monitor
         .console_issues(&fixture.ada)
-        .into_iter();
-    own.find(|issue| issue.code == IssueCode::NotificationFails)
+        .into_iter()
+        .find(|issue| issue.code == IssueCode::NotificationFails)
 }
 
 #[tokio::test]
@@ -114,17 +115,17 @@ async fn restart_between_start_and_end_repeats_nothing() {
     let receiver = Receiver::new();
     notify(&fixture, &receiver).await;
     fixture.cluster.kill("n2");
-    receiver.wait_for_reports(N2_SILENT, (1, 0)).await;
+    receiver.wait_for_reports(N2_SILENT, 1, 0).await;
 
     let (directory, cluster) = fixture.stop().await;
     let fixture = Fixture::again(directory, cluster).await;
     notify(&fixture, &receiver).await;
     // Whatever the restart repeats would arrive together with this.
     fixture.cluster.kill("n4");
-    receiver.wait_for_reports(N4_SILENT, (1, 0)).await;
+    receiver.wait_for_reports(N4_SILENT, 1, 0).await;
     assert_eq!(receiver.reports_about(N2_SILENT), (1, 0));
     fixture.cluster.revive("n2");
-    receiver.wait_for_reports(N2_SILENT, (1, 1)).await;
+    receiver.wait_for_reports(N2_SILENT, 1, 1).await;
     assert_eq!(receiver.reports_about(N4_SILENT), (1, 0));
 }
 
@@ -170,20 +171,31 @@ async fn unreachable_receiver_gets_one_summary() {
 
     fixture.cluster.revive("n2");
     fixture
-        .wait_for_view(|view| view.issues.iter().all(|it| it.member != Some("n2".into())))
+        .wait_for_view(|view| {
+            view.issues
+                .iter()
+                .all(|issue| issue.member != Some("n2".into()))
+        })
         .await;
     fixture.cluster.kill("n4");
     fixture
-        .wait_for_view(|view| view.issues.iter().any(|it| it.member == Some("n4".into())))
+        .wait_for_view(|view| {
+            view.issues
+                .iter()
+                .any(|issue| issue.member == Some("n4".into()))
+        })
         .await;
     receiver.is_down.store(false, Ordering::SeqCst);
-    receiver.wait_for_reports(N4_SILENT, (1, 0)).await;
+    receiver.wait_for_reports(N4_SILENT, 1, 0).await;
     wait::for_some("the issue is resolved", WAIT_LIMIT, async || {
         failure(&fixture).is_none().then_some(())
     })
     .await;
     let accepted = receiver.accepted.lock().unwrap();
-    assert!(accepted.iter().any(|it| it.missed > 0), "{accepted:?}");
+    assert!(
+        accepted.iter().any(|notification| notification.missed > 0),
+        "{accepted:?}"
+    );
     drop(accepted);
     assert_eq!(receiver.reports_about(N2_SILENT), (0, 0));
 }
@@ -199,12 +211,12 @@ async fn missing_snapshots_are_reported_until_the_next_one() {
     fixture.control.schedules.make_due_for_tests().await;
     let issues = [IssueCode::SnapshotFails, IssueCode::SnapshotLate];
     for code in issues {
-        receiver.wait_for_reports((code, None), (1, 0)).await;
+        receiver.wait_for_reports((code, None), 1, 0).await;
     }
     std::fs::create_dir(&storage).unwrap();
     fixture.until_idle().await;
     fixture.done(&Action::Snapshot).await;
     for code in issues {
-        receiver.wait_for_reports((code, None), (1, 1)).await;
+        receiver.wait_for_reports((code, None), 1, 1).await;
     }
 }

@@ -2,14 +2,14 @@
 
 use quorate_control::{ClusterSetup, ControlError, PollIntervals};
 use quorate_model::{Action, Change, ChangeState, EventKind, IssueCode, Kind, Registration};
-use quorate_simulated::{Cluster, Fault};
-use quorate_test_support::wait;
+use quorate_simulated::{Fault, SimulatedCluster};
+use quorate_test_base::wait;
 
 use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, assert_ended, promote, remove};
 
 /// Two consoles on a cluster of five voters, after the first one has removed `n5`.
 async fn two_consoles() -> (Fixture, Fixture) {
-    let first = Fixture::of(Cluster::healthy(5, 0)).await;
+    let first = Fixture::of(SimulatedCluster::healthy(5, 0)).await;
     let second = Fixture::of(first.cluster.clone()).await;
     let removal = first.done(&remove("n5")).await;
     assert_ended(&removal, ChangeState::Succeeded, &[]);
@@ -21,8 +21,13 @@ async fn waiting_removal(console: &Fixture, member: &str) -> Change {
     console.wait_for_view(|view| view.members.len() == 4).await;
     let change = console.ask(&console.ada, &remove(member)).await.unwrap();
     wait::for_some("the change waits", WAIT_LIMIT, async || {
-        let now = console.control.changes.get(&console.ada, &change.id.0);
-        let waiting_for = now.await.unwrap().waiting_for?;
+        let waiting_for = console
+            .control
+            .changes
+            .get(&console.ada, &change.id.0)
+            .await
+            .unwrap()
+            .waiting_for?;
         waiting_for.contains("outside this Quorate").then_some(())
     })
     .await;
@@ -33,11 +38,12 @@ async fn membership_events(console: &Fixture) -> Vec<String> {
     let monitor = &console.control.monitor;
     let events = monitor.events(&console.ada, Some(CLUSTER), 100).await;
     let events = events.unwrap().into_iter().rev();
-    let texts = events.filter_map(|event| match event.what {
-        EventKind::MembershipChanged { text } => Some(text),
-        _ => None,
-    });
-    texts.collect()
+    events
+        .filter_map(|event| match event.what {
+            EventKind::MembershipChanged { text } => Some(text),
+            _ => None,
+        })
+        .collect()
 }
 
 #[tokio::test]
@@ -75,9 +81,14 @@ async fn outside_change_after_request_stops_change() {
     assert_eq!(cluster.sent().len(), 2);
 }
 
+enum SecondName {
+    Writable,
+    ReadOnly,
+}
+
 /// One cluster as `blue` and as `green`, after both were polled.
-async fn two_names(is_green_read_only: bool) -> Fixture {
-    let cluster = Cluster::healthy(3, 1);
+async fn two_names(second: SecondName) -> Fixture {
+    let cluster = SimulatedCluster::healthy(3, 1);
     let driver = cluster.driver();
     let fixture = Fixture::with(cluster, |settings| {
         let blue = &mut settings.clusters[0].registration;
@@ -85,12 +96,13 @@ async fn two_names(is_green_read_only: bool) -> Fixture {
         blue.kind = Kind::Raftadmin;
         let registration = Registration {
             name: "green".into(),
-            read_only: is_green_read_only,
+            read_only: matches!(second, SecondName::ReadOnly),
             ..blue.clone()
         };
         settings.clusters.push(ClusterSetup {
             registration,
             driver,
+            seeds: Vec::new(),
             join_allowed: Vec::new(),
             polling: PollIntervals::default(),
         });
@@ -106,7 +118,7 @@ async fn two_names(is_green_read_only: bool) -> Fixture {
 
 #[tokio::test]
 async fn second_name_blocks_changes_but_not_snapshots() {
-    let fixture = two_names(false).await;
+    let fixture = two_names(SecondName::Writable).await;
     let view = fixture
         .wait_for_view(|view| view.issue(IssueCode::RegisteredTwice).is_some())
         .await;
@@ -121,7 +133,7 @@ async fn second_name_blocks_changes_but_not_snapshots() {
 
 #[tokio::test]
 async fn read_only_second_name_allows_changes() {
-    let fixture = two_names(true).await;
+    let fixture = two_names(SecondName::ReadOnly).await;
     let change = fixture.done(&promote("n4")).await;
     assert_ended(&change, ChangeState::Succeeded, &[]);
 }

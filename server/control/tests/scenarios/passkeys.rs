@@ -5,7 +5,7 @@ use quorate_control::{
     step_up::{Assertion, Attestation, Method},
 };
 use quorate_model::{AccessRole, Actor, AuthMethod, ChangeState, audit::Outcome};
-use quorate_test_support::authenticator::{Authenticator, Said};
+use quorate_test_base::authenticator::{Authenticator, Said};
 
 use crate::{
     fixture::{CLUSTER, Fixture, person},
@@ -165,7 +165,8 @@ async fn invalid_passkey_use_is_rejected_and_audited() {
         challenge_id(answer)
     };
     let refused = |assertion: Assertion, ask: String, why: &'static str| {
-        let (fixture, ada) = (&fixture, &ada);
+        let fixture = &fixture;
+        let ada = &ada;
         async move {
             let before = proofs(fixture).await.len();
             let answer = fixture
@@ -198,7 +199,8 @@ async fn invalid_passkey_use_is_rejected_and_audited() {
     let assertion = signed(&fixture, &ada, &ask, &mut device, &unverified).await;
     refused(assertion, ask, "did not verify the user").await;
     // Signed for one challenge and used for another; and used twice.
-    let (first, second) = (fresh().await, fresh().await);
+    let first = fresh().await;
+    let second = fresh().await;
     let assertion = signed(&fixture, &ada, &first, &mut device, &here).await;
     let _other = signed(&fixture, &ada, &second, &mut device, &here).await;
     refused(assertion.clone(), second, "for another action").await;
@@ -222,7 +224,8 @@ async fn invalid_passkey_use_is_rejected_and_audited() {
         .await
         .unwrap();
     let ask = fresh().await;
-    (device.counter, device.step) = (1, 0);
+    device.counter = 1;
+    device.step = 0;
     let assertion = signed(&fixture, &ada, &ask, &mut device, &here).await;
     refused(assertion, ask, "counter went back").await;
     assert!(fixture.cluster.sent().is_empty());

@@ -55,12 +55,14 @@ async fn plan_needs_the_permission_of_every_step() {
 #[tokio::test]
 async fn one_approval_by_another_user_covers_all_steps() {
     let (fixture, plan, bob) = awaiting_approval().await;
-    let (plans, reason) = (&fixture.control.plans, because("checked the steps"));
+    let plans = &fixture.control.plans;
+    let reason = because("checked the steps");
     let ada_as_approver = Operator {
         grants: everywhere(&[AccessRole::Admin, AccessRole::Approver]),
         ..fixture.ada.clone()
     };
-    let (control, grants) = (&fixture.control, ada_as_approver.grants.clone());
+    let control = &fixture.control;
+    let grants = ada_as_approver.grants.clone();
     let machine = control.access.command_line_operator();
     control
         .accounts
@@ -79,7 +81,7 @@ async fn one_approval_by_another_user_covers_all_steps() {
     assert_eq!(
         entries
             .iter()
-            .filter(|it| it.action == "plan_approved")
+            .filter(|entry| entry.action == "plan_approved")
             .count(),
         1
     );
@@ -118,9 +120,13 @@ async fn plan_outlives_the_session() {
     let plan = waiting_plan(&fixture, &bob).await;
     assert!(fixture.control.sessions.sign_out("bob-1").await.unwrap());
     complete(&fixture, &plan).await;
-    let story = fixture.story().await.into_iter();
-    let intents = story.filter(|entry| entry.kind == EntryKind::Intent);
-    let actors: Vec<_> = intents.map(|entry| entry.actor.name).collect();
+    let actors: Vec<_> = fixture
+        .story()
+        .await
+        .into_iter()
+        .filter(|entry| entry.kind == EntryKind::Intent)
+        .map(|entry| entry.actor.name)
+        .collect();
     assert_eq!(actors, ["bob"; 3]);
 }
 
@@ -132,7 +138,7 @@ async fn plan_stops_when_the_account_is_disabled() {
     fixture
         .control
         .accounts
-        .disable(&fixture.ada, "bob", true)
+        .disable(&fixture.ada, "bob")
         .await
         .unwrap();
     assert_stops_before_next_change(&fixture, &plan).await;
@@ -141,8 +147,10 @@ async fn plan_stops_when_the_account_is_disabled() {
 #[tokio::test]
 async fn plan_stops_when_the_token_is_revoked() {
     let fixture = fixture(3, 0).await;
-    let (control, ada) = (&fixture.control, &fixture.ada);
-    let (grants, life) = (everywhere(&[AccessRole::Admin]), Duration::from_secs(3_600));
+    let control = &fixture.control;
+    let ada = &fixture.ada;
+    let grants = everywhere(&[AccessRole::Admin]);
+    let life = Duration::from_secs(3_600);
     let (_, secret) = control
         .accounts
         .create_token(ada, "robot", grants, life)
@@ -161,9 +169,12 @@ async fn plan_stops_when_the_token_is_revoked() {
 #[tokio::test]
 async fn resuming_needs_step_up_and_changes_the_actor() {
     let fixture = fixture(3, 0).await;
-    let (control, ada, reason) = (&fixture.control, &fixture.ada, because("go on"));
+    let control = &fixture.control;
+    let ada = &fixture.ada;
+    let reason = because("go on");
     let bob = create_user(control, "bob", "bob-1").await;
-    let (grants, life) = (everywhere(&[AccessRole::Admin]), Duration::from_secs(3_600));
+    let grants = everywhere(&[AccessRole::Admin]);
+    let life = Duration::from_secs(3_600);
     let (_, secret) = control
         .accounts
         .create_token(&bob, "robot", grants, life)
@@ -199,12 +210,13 @@ async fn resuming_needs_step_up_and_changes_the_actor() {
         .await
         .unwrap();
     complete(&fixture, &plan).await;
-    let intents = fixture
+    let actors: Vec<_> = fixture
         .story()
         .await
         .into_iter()
-        .filter(|entry| entry.kind == EntryKind::Intent);
-    let actors: Vec<_> = intents.map(|entry| entry.actor.name).collect();
+        .filter(|entry| entry.kind == EntryKind::Intent)
+        .map(|entry| entry.actor.name)
+        .collect();
     assert_eq!(actors, ["bob"; 3]);
 }
 
@@ -215,7 +227,8 @@ async fn approver_who_resumes_needs_another_approval() {
         "bob",
         everywhere(&[AccessRole::Admin, AccessRole::Approver]),
     );
-    let (plans, reason) = (&fixture.control.plans, because("checked"));
+    let plans = &fixture.control.plans;
+    let reason = because("checked");
     plans.approve(&bob, &plan.id, &reason).await.unwrap();
     for (operator, state) in [
         (&fixture.ada, PlanState::Running),
@@ -233,7 +246,8 @@ async fn approver_who_resumes_needs_another_approval() {
 async fn approved_plan_waits_for_the_one_that_runs() {
     let (fixture, first, bob) = awaiting_approval().await;
     let second = submit(&fixture, &replace("n2")).await;
-    let (plans, reason) = (&fixture.control.plans, because("checked"));
+    let plans = &fixture.control.plans;
+    let reason = because("checked");
     plans.approve(&bob, &first.id, &reason).await.unwrap();
     let approved = plans.approve(&bob, &second.id, &reason).await.unwrap();
     assert_eq!(approved.state, PlanState::AwaitingApproval);
@@ -248,7 +262,8 @@ async fn approved_plan_waits_for_the_one_that_runs() {
 #[tokio::test]
 async fn commands_reject_another_digest() {
     let fixture = fixture(3, 0).await;
-    let (plans, ada) = (&fixture.control.plans, &fixture.ada);
+    let plans = &fixture.control.plans;
+    let ada = &fixture.ada;
     let id = waiting_plan(&fixture, ada).await.id;
     let wrong = Decision {
         reason: String::new(),

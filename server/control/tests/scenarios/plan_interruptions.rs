@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_control::ControlError;
-use quorate_drivers::{Applied, SnapshotTarget};
+use quorate_driver_api::{Applied, SnapshotTarget};
 use quorate_model::{
     Action, ChangeState, Goal, IssueCode, MaintenanceState, Plan, PlanState, ReasonCode, Step, Verb,
 };
@@ -50,12 +50,18 @@ pub async fn change_outside(fixture: &Fixture, action: Action) {
 #[tokio::test]
 async fn slot_is_held_between_steps_unless_paused() {
     let fixture = fixture(3, 0).await;
-    let (plans, ada, reason) = (&fixture.control.plans, &fixture.ada, because("shift ends"));
+    let plans = &fixture.control.plans;
+    let ada = &fixture.ada;
+    let reason = because("shift ends");
     let plan = waiting_plan(&fixture).await;
     let Err(ControlError::Refused { checks }) = fixture.ask(ada, &transfer("n2")).await else {
         panic!("a change was accepted during a plan");
     };
-    assert!(checks.iter().any(|it| it.code == ReasonCode::PlanRunning));
+    assert!(
+        checks
+            .iter()
+            .any(|check| check.code == ReasonCode::PlanRunning)
+    );
     assert_refused_for(
         &blocked(&fixture, &request("n2")).await,
         ReasonCode::PlanRunning,
@@ -127,7 +133,8 @@ async fn unknown_result_pauses_and_nothing_is_resent() {
 #[tokio::test]
 async fn rejected_change_stops_with_the_reason() {
     let fixture = fixture(4, 0).await;
-    let (code, text) = ("busy".to_owned(), "try another day".to_owned());
+    let code = "busy".to_owned();
+    let text = "try another day".to_owned();
     fixture.cluster.next_change(Fault::Refuse { code, text });
     let plan = submit(&fixture, &resize(3, &[])).await;
     let stopped = wait_for_state(&fixture, &plan, PlanState::Stopped).await;
@@ -148,11 +155,9 @@ async fn plan_continues_after_restart_of_quorate() {
 #[tokio::test]
 async fn cancelled_plan_sends_nothing_and_cannot_resume() {
     let fixture = fixture(3, 0).await;
-    let (plans, ada, reason) = (
-        &fixture.control.plans,
-        &fixture.ada,
-        because("wrong member"),
-    );
+    let plans = &fixture.control.plans;
+    let ada = &fixture.ada;
+    let reason = because("wrong member");
     let plan = waiting_plan(&fixture).await;
     let cancelled = plans.cancel(ada, &plan.id, &reason).await.unwrap();
     assert_eq!(cancelled.state, PlanState::Cancelled);

@@ -4,8 +4,8 @@ use quorate_control::{ControlError, Operator};
 use quorate_model::{
     Goal, Plan, PlanRequest, PlanState, PlanStepKind, ReasonCode, Task, Verb, audit::EntryKind,
 };
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 
 use crate::{
     fixture::{CLUSTER, Fixture, WAIT_LIMIT},
@@ -24,12 +24,12 @@ pub async fn with_account(mut fixture: Fixture) -> Fixture {
 }
 
 pub async fn fixture(voters: usize, learners: usize) -> Fixture {
-    with_account(Fixture::of(Cluster::healthy(voters, learners)).await).await
+    with_account(Fixture::of(SimulatedCluster::healthy(voters, learners)).await).await
 }
 
 /// An upgrade needs versions with a minor number.
 async fn with_release(voters: usize, learners: usize) -> Fixture {
-    let cluster = Cluster::healthy(voters, learners);
+    let cluster = SimulatedCluster::healthy(voters, learners);
     for (member, _) in cluster.members() {
         cluster.set_version(&member, "1.0");
     }
@@ -90,7 +90,8 @@ pub async fn current(fixture: &Fixture, plan: &Plan) -> Plan {
 /// Fails at once if the plan ends in another state.
 pub async fn wait_for_state(fixture: &Fixture, plan: &Plan, state: PlanState) -> Plan {
     let plan = wait::for_some(&format!("the plan is {state:?}"), WAIT_LIMIT, async || {
-        Some(current(fixture, plan).await).filter(|it| it.state == state || it.state.is_final())
+        Some(current(fixture, plan).await)
+            .filter(|plan| plan.state == state || plan.state.is_final())
     })
     .await;
     assert_eq!(plan.state, state, "{:?}", plan.outcome);
@@ -114,7 +115,8 @@ pub async fn complete(fixture: &Fixture, plan: &Plan) -> Plan {
         }
         let (position, step) = plan.current().unwrap();
         last_step = Some(position);
-        let (cluster, member) = (&fixture.cluster, step.member.as_deref().unwrap());
+        let cluster = &fixture.cluster;
+        let member = step.member.as_deref().unwrap();
         match &step.task {
             Task::StartNode { .. } => assert_eq!(cluster.spare(NEW_NODE), NEW_ADDRESS),
             Task::StopNode => cluster.kill(member),
@@ -136,20 +138,29 @@ pub async fn complete(fixture: &Fixture, plan: &Plan) -> Plan {
 
 /// The changes that the cluster has received.
 pub fn sent(fixture: &Fixture) -> Vec<Verb> {
-    let steps = fixture.cluster.sent().into_iter();
-    steps.map(|step| step.action.verb()).collect()
+    fixture
+        .cluster
+        .sent()
+        .into_iter()
+        .map(|step| step.action.verb())
+        .collect()
 }
 
 pub fn voters(fixture: &Fixture) -> Vec<String> {
-    let members = fixture.cluster.members().into_iter();
-    members
+    fixture
+        .cluster
+        .members()
+        .into_iter()
         .filter_map(|(id, votes)| votes.then_some(id))
         .collect()
 }
 
 fn restart_order(plan: &Plan) -> Vec<&str> {
-    let restarts = plan.steps.iter().filter(|step| step.task == Task::Restart);
-    restarts.filter_map(|step| step.member.as_deref()).collect()
+    plan.steps
+        .iter()
+        .filter(|step| step.task == Task::Restart)
+        .filter_map(|step| step.member.as_deref())
+        .collect()
 }
 
 #[tokio::test]
@@ -181,9 +192,10 @@ async fn live_leader_is_replaced_with_each_step_audited() {
 
     let entries = fixture.entries().await;
     for kind in [EntryKind::Intent, EntryKind::Outcome] {
-        let of_kind = entries.iter().filter(|entry| entry.kind == kind);
-        let found: Vec<_> = of_kind
-            .map(|it| (it.action.as_str(), it.actor.name.as_str()))
+        let found: Vec<_> = entries
+            .iter()
+            .filter(|entry| entry.kind == kind)
+            .map(|entry| (entry.action.as_str(), entry.actor.name.as_str()))
             .collect();
         let by = if kind == EntryKind::Intent {
             "ada"
@@ -192,11 +204,16 @@ async fn live_leader_is_replaced_with_each_step_audited() {
         };
         assert_eq!(found, verbs.map(|verb| (verb.as_str(), by)));
     }
-    let count = |action: &str| entries.iter().filter(|it| it.action == action).count();
+    let count = |action: &str| {
+        entries
+            .iter()
+            .filter(|entry| entry.action == action)
+            .count()
+    };
     let others = plan
         .steps
         .iter()
-        .filter(|it| it.kind != PlanStepKind::Change);
+        .filter(|step| step.kind != PlanStepKind::Change);
     assert_eq!(count("plan_step_done"), others.count());
     assert_eq!((count("plan_requested"), count("plan_ended")), (1, 1));
 }
@@ -223,7 +240,7 @@ async fn shrinking_removes_dead_voter_and_keeps_leader() {
 
 #[tokio::test]
 async fn evacuation_promotes_learner_of_another_zone() {
-    let fixture = Fixture::with(Cluster::healthy(3, 2), |settings| {
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 2), |settings| {
         let zones = [
             ("n1", "a"),
             ("n2", "b"),
@@ -280,11 +297,13 @@ mod full {
         let plan = complete(&fixture, &plan).await;
         assert_eq!(restart_order(&plan).last(), Some(&"n1"));
         assert_eq!(sent(&fixture), [Verb::Snapshot, Verb::Transfer]);
-        let all = fixture
+        let newest_first = fixture
             .control
             .maintenance
-            .list(&fixture.ada, None, None, 10);
-        let newest_first = all.await.unwrap().items;
+            .list(&fixture.ada, None, None, 10)
+            .await
+            .unwrap()
+            .items;
         assert_eq!(newest_first.len(), 3);
         for pair in newest_first.windows(2) {
             assert!(pair[1].ended_at.unwrap() <= pair[0].granted_at.unwrap());

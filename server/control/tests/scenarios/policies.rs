@@ -6,8 +6,8 @@ use quorate_model::{
     AccessRole, Goal, Plan, PlanRequest, PlanState, Policy, PolicyMode, PolicyState, PolicyStatus,
     Verb,
 };
-use quorate_simulated::{Cluster, Fault};
-use quorate_test_support::wait;
+use quorate_simulated::{Fault, SimulatedCluster};
+use quorate_test_base::wait;
 
 use crate::{
     approvals::{HOUR_MS, approver, because, rule},
@@ -35,8 +35,11 @@ pub fn set_automatic(settings: &mut Settings) {
 
 /// A policy that proposes to replace `n3` with `n4`.
 async fn proposing() -> (Fixture, Plan) {
-    let cluster = Cluster::healthy(3, 1);
-    let fixture = Fixture::with(cluster, |it| set_policy(it, PolicyMode::Propose)).await;
+    let cluster = SimulatedCluster::healthy(3, 1);
+    let fixture = Fixture::with(cluster, |settings| {
+        set_policy(settings, PolicyMode::Propose)
+    })
+    .await;
     let fixture = with_account(fixture).await;
     fixture.cluster.kill("n3");
     let proposal = wait_for_newest(&fixture, PlanState::Proposed).await;
@@ -48,9 +51,15 @@ async fn wait_for_newest(fixture: &Fixture, state: PlanState) -> Plan {
         &format!("the newest plan is {state:?}"),
         WAIT_LIMIT,
         async || {
-            let page = fixture.control.plans.list(&fixture.ada, None, None, 1);
-            let newest = page.await.unwrap().items.pop();
-            newest.filter(|it| it.state == state)
+            let newest = fixture
+                .control
+                .plans
+                .list(&fixture.ada, None, None, 1)
+                .await
+                .unwrap()
+                .items
+                .pop();
+            newest.filter(|plan| plan.state == state)
         },
     )
     .await
@@ -68,7 +77,7 @@ async fn assert_withdrawn(fixture: &Fixture, plan: &Plan) {
 
 #[tokio::test]
 async fn five_failures_are_repaired_three_at_a_time() {
-    let clusters: Vec<Cluster> = (0..5).map(|_| Cluster::healthy(3, 1)).collect();
+    let clusters: Vec<SimulatedCluster> = (0..5).map(|_| SimulatedCluster::healthy(3, 1)).collect();
     let fixture = Fixture::with(clusters[0].clone(), |all| {
         for (number, cluster) in clusters.iter().enumerate().skip(1) {
             let mut other = settings(&all.data_dir, cluster).clusters;
@@ -82,7 +91,8 @@ async fn five_failures_are_repaired_three_at_a_time() {
         cluster.next_change(Fault::Held);
         cluster.kill("n3");
     }
-    let (control, ada) = (&fixture.control, &fixture.ada);
+    let control = &fixture.control;
+    let ada = &fixture.ada;
     let repairs_within_limit = || {
         let open = control.plans.open(ada).into_iter();
         let count = open.filter(policy::is_repairing).count();
@@ -93,17 +103,24 @@ async fn five_failures_are_repaired_three_at_a_time() {
         "two clusters wait for the other three",
         WAIT_LIMIT,
         async || {
-            let policies = control.policies.list(ada).into_iter();
-            let waiting = policies.filter(|it| it.status.sentence.contains("three other clusters"));
+            let waiting = control
+                .policies
+                .list(ada)
+                .into_iter()
+                .filter(|policy| policy.status.sentence.contains("three other clusters"));
             (repairs_within_limit() == MAX_REPAIRS && waiting.count() == 2).then_some(())
         },
     )
     .await;
 
-    clusters.iter().for_each(Cluster::carry_out);
-    let is_repaired = |cluster: &Cluster| {
-        let voters = cluster.members().into_iter().filter(|(_, votes)| *votes);
-        voters.map(|(id, _)| id).eq(["n1", "n2", "n4"])
+    clusters.iter().for_each(SimulatedCluster::carry_out);
+    let is_repaired = |cluster: &SimulatedCluster| {
+        cluster
+            .members()
+            .into_iter()
+            .filter(|(_, votes)| *votes)
+            .map(|(id, _)| id)
+            .eq(["n1", "n2", "n4"])
     };
     wait::for_some("all clusters are repaired", WAIT_LIMIT, async || {
         (repairs_within_limit() == 0 && clusters.iter().all(is_repaired)).then_some(())
@@ -113,7 +130,7 @@ async fn five_failures_are_repaired_three_at_a_time() {
 
 #[tokio::test]
 async fn wait_after_repair_survives_restart_until_resumed() {
-    let fixture = Fixture::with(Cluster::healthy(3, 2), set_automatic).await;
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 2), set_automatic).await;
     fixture.cluster.kill("n3");
     let repair = wait_for_newest(&fixture, PlanState::Succeeded).await;
     let (directory, cluster) = fixture.stop().await;
@@ -122,16 +139,19 @@ async fn wait_after_repair_survives_restart_until_resumed() {
     let blocked = wait::for_some(
         "the policy waits after its repair",
         WAIT_LIMIT,
-        async || Some(status(&again)).filter(|it| it.can_resume),
+        async || Some(status(&again)).filter(|status| status.can_resume),
     )
     .await;
     assert_eq!(blocked.state, PolicyState::Blocked);
     assert_eq!(blocked.until, repair.ended_at.map(|at| at.plus_ms(HOUR_MS)));
     assert_eq!(sent(&again), [Verb::Demote, Verb::Promote]);
 
-    let (policies, reason) = (&again.control.policies, because("two broken disks"));
-    let resumed = policies.resume(&again.ada, Some(CLUSTER), &reason);
-    resumed.await.unwrap();
+    let policies = &again.control.policies;
+    let reason = because("two broken disks");
+    policies
+        .resume(&again.ada, Some(CLUSTER), &reason)
+        .await
+        .unwrap();
     wait::for_some("the second voter is replaced", WAIT_LIMIT, async || {
         (voters(&again) == ["n1", "n4", "n5"]).then_some(())
     })
@@ -140,9 +160,11 @@ async fn wait_after_repair_survives_restart_until_resumed() {
 
 #[tokio::test]
 async fn operator_pauses_the_running_plan_with_its_policy() {
-    let fixture = Fixture::with(Cluster::healthy(3, 1), set_automatic).await;
-    let (plans, policies) = (&fixture.control.plans, &fixture.control.policies);
-    let (olga, reason) = (person("olga", AccessRole::Operator), because("wrong zone"));
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 1), set_automatic).await;
+    let plans = &fixture.control.plans;
+    let policies = &fixture.control.policies;
+    let olga = person("olga", AccessRole::Operator);
+    let reason = because("wrong zone");
     fixture.cluster.next_change(Fault::Held);
     fixture.cluster.kill("n3");
     fixture.wait_until_sent().await;
@@ -155,8 +177,10 @@ async fn operator_pauses_the_running_plan_with_its_policy() {
     assert_eq!(status(&fixture).state, PolicyState::Paused);
     fixture.cluster.carry_out();
     fixture.until_idle().await;
-    let resumed = policies.resume(&olga, Some(CLUSTER), &reason);
-    resumed.await.unwrap();
+    policies
+        .resume(&olga, Some(CLUSTER), &reason)
+        .await
+        .unwrap();
     assert_eq!(current(&fixture, &plan).await.state, PlanState::Paused);
     assert_eq!(sent(&fixture), [Verb::Demote]);
 
@@ -171,7 +195,7 @@ async fn proposal_gives_way_to_a_plan() {
     assert_withdrawn(&fixture, &proposal).await;
     // The end of the proposal must not take the person's plan off the cluster.
     let view = fixture.control.monitor.view_now(&fixture.ada, CLUSTER);
-    assert_eq!(view.unwrap().plan.map(|it| it.id), Some(plan.id));
+    assert_eq!(view.unwrap().plan.map(|plan| plan.id), Some(plan.id));
 }
 
 #[tokio::test]
@@ -195,7 +219,7 @@ async fn returned_voter_ends_proposal_without_a_wait() {
 #[tokio::test]
 async fn approval_starts_no_plan_of_a_removed_policy() {
     let set_rule = |settings: &mut Settings| settings.approvals.rules = vec![rule(1)];
-    let fixture = Fixture::with(Cluster::healthy(3, 1), |settings| {
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 1), |settings| {
         set_automatic(settings);
         set_rule(settings);
     })
@@ -205,7 +229,8 @@ async fn approval_starts_no_plan_of_a_removed_policy() {
     let (directory, cluster) = fixture.stop().await;
     let again = Fixture::again_with(directory, cluster, set_rule).await;
     again.settled().await;
-    let (bob, reason) = (approver("bob"), because("checked the steps"));
+    let bob = approver("bob");
+    let reason = because("checked the steps");
     // It does not matter whether the plan ends before or after its approval.
     let _approved = again.control.plans.approve(&bob, &plan.id, &reason).await;
     wait::for_some("the plan ends", WAIT_LIMIT, async || {
@@ -225,7 +250,8 @@ async fn proposal_of_a_removed_policy_is_withdrawn() {
 #[tokio::test]
 async fn person_cannot_request_a_shape_that_nobody_proposes() {
     let (fixture, proposal) = proposing().await;
-    let (plans, ada) = (&fixture.control.plans, &fixture.ada);
+    let plans = &fixture.control.plans;
+    let ada = &fixture.ada;
     let mut shape = policy::shape_of(&proposal).unwrap().clone();
     for change in shape.changes.values_mut() {
         change.promote.clear();
@@ -233,7 +259,7 @@ async fn person_cannot_request_a_shape_that_nobody_proposes() {
     let request = PlanRequest {
         goal: Goal::Reshape { shape },
         group: None,
-        revision: fixture.settled().await.revision.map(|it| it.0),
+        revision: fixture.settled().await.revision.map(|revision| revision.0),
         digest: None,
         reason: "only the demotion".to_owned(),
         ticket: None,
@@ -251,7 +277,8 @@ async fn person_cannot_request_a_shape_that_nobody_proposes() {
 #[tokio::test]
 async fn starting_a_proposal_needs_step_up() {
     let (fixture, proposal) = proposing().await;
-    let (control, reason) = (&fixture.control, because("n3 has a broken disk"));
+    let control = &fixture.control;
+    let reason = because("n3 has a broken disk");
     control.step_up.set_rules(rules());
     let confirmed = control
         .plans
@@ -272,7 +299,7 @@ async fn starting_a_proposal_needs_step_up() {
 
 #[tokio::test]
 async fn request_for_a_plan_does_not_delay_a_repair() {
-    let fixture = Fixture::with(Cluster::healthy(3, 1), |settings| {
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 1), |settings| {
         set_automatic(settings);
         settings.approvals.rules = vec![rule(1)];
         settings.approvals.rules[0].actions = vec![Verb::AddLearner];

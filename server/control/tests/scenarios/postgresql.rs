@@ -3,12 +3,12 @@
 use std::{fs, path::Path, time::Duration};
 
 use quorate_control::{
-    ControlError, CopyState, Postgres, Retention, SnapshotLimits, everywhere, move_to_postgres,
+    ControlError, Postgres, Retention, SnapshotLimits, everywhere, move_to_postgres,
     select_database,
 };
-use quorate_model::{AccessRole, Action, ChangeState, MaintenanceEnd, MaintenanceState};
-use quorate_simulated::Cluster;
-use quorate_test_support::{postgres::PostgresServer, wait};
+use quorate_model::{AccessRole, Action, ChangeState, CopyState, MaintenanceEnd, MaintenanceState};
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::{postgres::PostgresServer, wait};
 
 use crate::{
     audit_signed::{keys, verified},
@@ -18,10 +18,10 @@ use crate::{
 };
 
 /// With its data in `data`, and a storage if there is a `folder`.
-async fn start(cluster: Cluster, data: &Path, folder: Option<&Path>) -> Fixture {
+async fn start(cluster: SimulatedCluster, data: &Path, folder: Option<&Path>) -> Fixture {
     Fixture::with(cluster, |settings| {
         settings.data_dir = data.to_owned();
-        settings.storage = Vec::from_iter(folder.map(|it| storage("backups", it)));
+        settings.storage = Vec::from_iter(folder.map(|folder| storage("backups", folder)));
     })
     .await
 }
@@ -32,10 +32,12 @@ fn new_database() -> Postgres {
 
 /// Fills one block of the log, and removes it.
 async fn remove_old_entries(fixture: &Fixture) {
-    let (control, log) = (&fixture.control, &fixture.control.audit_log);
+    let control = &fixture.control;
+    let log = &fixture.control.audit_log;
     for _ in 0..300 {
-        let written = log.append_benchmark_entry("old", Default::default());
-        written.await.unwrap();
+        log.append_benchmark_entry("old", Default::default())
+            .await
+            .unwrap();
     }
     let machine = control.access.command_line_operator();
     log.sign(&machine).await.unwrap();
@@ -51,10 +53,12 @@ async fn remove_old_entries(fixture: &Fixture) {
 async fn everything_continues_after_the_move() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
-    let fixture = start(Cluster::healthy(3, 1), &data, None).await;
+    let fixture = start(SimulatedCluster::healthy(3, 1), &data, None).await;
     remove_old_entries(&fixture).await;
-    let (control, ada) = (&fixture.control, &fixture.ada.clone());
-    let (admin, hour) = (everywhere(&[AccessRole::Admin]), Duration::from_secs(3_600));
+    let control = &fixture.control;
+    let ada = &fixture.ada.clone();
+    let admin = everywhere(&[AccessRole::Admin]);
+    let hour = Duration::from_secs(3_600);
     let made = control.accounts.create(ada, "grace", admin.clone()).await;
     let session = session_of(control, &made.unwrap().0.id);
     control.sessions.insert("s1", session).await.unwrap();
@@ -63,7 +67,8 @@ async fn everything_continues_after_the_move() {
     let snapshot = fixture.done(&Action::Snapshot).await;
     let open = control.maintenance.start(ada, &request("n2")).await;
     let open = open.unwrap();
-    let (public, entries) = (keys(control).await, fixture.entries().await);
+    let public = keys(control).await;
+    let entries = fixture.entries().await;
     let (_, cluster) = fixture.stop().await;
 
     let postgres = new_database();
@@ -83,11 +88,14 @@ async fn everything_continues_after_the_move() {
     assert!(!data.join("quorate.db").exists() && !data.join("quorate-audit.db").exists());
     let now = fixture.entries().await;
     assert_eq!(now[..entries.len()], entries[..]);
-    assert!(now.iter().any(|it| it.action == "database_moved"));
+    assert!(now.iter().any(|entry| entry.action == "database_moved"));
     assert_eq!(control.accounts.list(ada).await.unwrap()[0].name, "grace");
     assert!(control.sessions.is_valid("s1").await.unwrap());
-    let by_token = control.access.operator_by_token(&token, source("10.0.9.9"));
-    by_token.await.unwrap();
+    control
+        .access
+        .operator_by_token(&token, source("10.0.9.9"))
+        .await
+        .unwrap();
     assert_eq!(fixture.ended(&snapshot).await.outcome, snapshot.outcome);
     let id = snapshot.snapshot.unwrap();
     control.snapshots.file(ada, &id, None).await.unwrap();
@@ -101,13 +109,14 @@ async fn everything_continues_after_the_move() {
     fixture.stop().await;
     let report = verified(&data, &public, &[]).await;
     assert!(report.is_complete(), "{report}");
-    assert_eq!(report.removed.map(|it| it.upto), Some(256));
+    assert_eq!(report.removed.map(|removed| removed.upto), Some(256));
 }
 
 /// One of the instances of `postgres`, with the rule that its configuration sets.
 async fn instance(
-    cluster: Cluster,
-    (data, postgres): (&Path, &Postgres),
+    cluster: SimulatedCluster,
+    data: &Path,
+    postgres: &Postgres,
     folder: Option<&Path>,
 ) -> Fixture {
     select_database(data, Some(postgres)).unwrap();
@@ -121,8 +130,15 @@ async fn instance(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshot_without_any_storage_is_refused() {
-    let (data, postgres) = (tempfile::tempdir().unwrap(), new_database());
-    let fixture = instance(Cluster::healthy(3, 1), (data.path(), &postgres), None).await;
+    let data = tempfile::tempdir().unwrap();
+    let postgres = new_database();
+    let fixture = instance(
+        SimulatedCluster::healthy(3, 1),
+        data.path(),
+        &postgres,
+        None,
+    )
+    .await;
     let refused = fixture.ask(&fixture.ada, &Action::Snapshot).await;
     let Err(ControlError::Invalid { hint, .. }) = refused else {
         panic!("{refused:?}");
@@ -133,15 +149,22 @@ async fn snapshot_without_any_storage_is_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stored_snapshot_survives_the_loss_of_its_instance() {
     let [first, second, backups] = [(); 3].map(|()| tempfile::tempdir().unwrap());
-    let (postgres, folder) = (new_database(), Some(backups.path()));
-    let fixture = instance(Cluster::healthy(3, 1), (first.path(), &postgres), folder).await;
+    let postgres = new_database();
+    let folder = Some(backups.path());
+    let fixture = instance(
+        SimulatedCluster::healthy(3, 1),
+        first.path(),
+        &postgres,
+        folder,
+    )
+    .await;
     let taken = fixture.done(&Action::Snapshot).await;
     let (_, cluster) = fixture.stop().await;
     let key = |data: &Path| data.join("audit.key");
     fs::copy(key(first.path()), key(second.path())).unwrap();
     fs::remove_dir_all(first.path().join("snapshots")).unwrap();
 
-    let fixture = instance(cluster, (second.path(), &postgres), folder).await;
+    let fixture = instance(cluster, second.path(), &postgres, folder).await;
     let snapshots = &fixture.control.snapshots;
     snapshots.take_inventory_for_tests().await;
     snapshots.repeat_copies_for_tests().await.unwrap();
@@ -152,7 +175,7 @@ async fn stored_snapshot_survives_the_loss_of_its_instance() {
     assert_eq!(kept.copies[0].error, None);
     let entries = fixture.entries().await;
     let is_loss = |action: &str| matches!(action, "snapshots_lost" | "snapshot_removed");
-    assert!(!entries.iter().any(|it| is_loss(&it.action)));
+    assert!(!entries.iter().any(|entry| is_loss(&entry.action)));
 
     // As if the first instance had ended in the middle of the upload.
     let interrupt = r#"UPDATE snapshots SET document = replace(document, '"stored"', '"pending"')"#;

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use quorate_control::{ControlError, Reload, Reloaded, SnapshotLimits};
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::{
     AccessRole, Action, ChangeState, ClusterSelector, Grant, IssueCode, PlanState, Policy,
     PolicyMode, audit::Outcome,
 };
-use quorate_simulated::{Cluster, Fault};
-use quorate_test_support::wait;
+use quorate_simulated::{Fault, SimulatedCluster};
+use quorate_test_base::wait;
 
 use crate::{
     approvals::{approver, because, rule},
@@ -27,9 +27,12 @@ struct Reloading {
 
 impl Reloading {
     async fn start() -> Self {
-        let cluster = Cluster::healthy(3, 1);
+        let cluster = SimulatedCluster::healthy(3, 1);
         let driver: Arc<dyn Driver> = cluster.driver();
-        let fixture = Fixture::with(cluster, |it| it.clusters[0].driver = driver.clone()).await;
+        let fixture = Fixture::with(cluster, |settings| {
+            settings.clusters[0].driver = driver.clone()
+        })
+        .await;
         let fixture = with_account(fixture).await;
         Self { fixture, driver }
     }
@@ -54,9 +57,11 @@ impl Reloading {
     }
 
     async fn assert_kept(&self, work: &str) {
-        let removed = self.reload(|it| it.clusters.clear()).await;
+        let removed = self.reload(|reload| reload.clusters.clear()).await;
         let other = self.fixture.cluster.driver();
-        let redirected = self.reload(|it| it.clusters[0].driver = other).await;
+        let redirected = self
+            .reload(|reload| reload.clusters[0].driver = other)
+            .await;
         for refused in [removed, redirected] {
             let refused = refused.unwrap_err().to_string();
             assert!(refused.contains(work), "{refused}");
@@ -67,20 +72,25 @@ impl Reloading {
 #[tokio::test]
 async fn removed_cluster_returns_with_its_activity() {
     let test = Reloading::start().await;
-    let (fixture, monitor) = (&test.fixture, &test.fixture.control.monitor);
+    let fixture = &test.fixture;
+    let monitor = &test.fixture.control.monitor;
     fixture.done(&promote("n4")).await;
     let before = monitor.events(&fixture.ada, Some(CLUSTER), 20).await;
     let before = before.unwrap();
-    test.reload(|it| it.clusters.clear()).await.unwrap();
+    test.reload(|reload| reload.clusters.clear()).await.unwrap();
     assert_eq!(monitor.fleet(&fixture.ada), []);
 
     test.reload(|_| {}).await.unwrap();
     assert_eq!(fixture.settled().await.quorum.voters, 4);
     let after = monitor.events(&fixture.ada, Some(CLUSTER), 20).await;
     assert!(!before.is_empty() && after.unwrap().ends_with(&before));
-    let entries = fixture.entries().await.into_iter();
-    let reloads = entries.filter(|it| it.action == "configuration_reloaded");
-    let outcomes: Vec<_> = reloads.map(|it| it.outcome).collect();
+    let outcomes: Vec<_> = fixture
+        .entries()
+        .await
+        .into_iter()
+        .filter(|entry| entry.action == "configuration_reloaded")
+        .map(|entry| entry.outcome)
+        .collect();
     assert_eq!(outcomes, [Some(Outcome::Succeeded); 2]);
 }
 
@@ -90,7 +100,7 @@ async fn open_work_keeps_its_cluster() {
     let fixture = &test.fixture;
     let plan = submit(fixture, &replace("n3")).await;
     test.assert_kept(&plan.id).await;
-    let retag = |it: &mut Reload| it.clusters[0].registration.tags.clear();
+    let retag = |reload: &mut Reload| reload.clusters[0].registration.tags.clear();
     test.reload(retag).await.unwrap();
     complete(fixture, &plan).await;
 
@@ -109,13 +119,14 @@ async fn open_work_keeps_its_cluster() {
 async fn change_and_removal_never_both_succeed() {
     for pause_ms in [0, 2, 5, 10, 20, 30] {
         let test = Reloading::start().await;
-        let (fixture, action) = (&test.fixture, promote("n4"));
+        let fixture = &test.fixture;
+        let action = promote("n4");
         fixture.cluster.next_change(Fault::Held);
         let request = fixture.decided(&fixture.ada, &action).await;
         let pause = std::time::Duration::from_millis(pause_ms);
         let (change, removal) = tokio::join!(fixture.submit(&action, &request), async {
             tokio::time::sleep(pause).await;
-            test.reload(|it| it.clusters.clear()).await
+            test.reload(|reload| reload.clusters.clear()).await
         });
         assert_ne!(change.is_ok(), removal.is_ok(), "{change:?} {removal:?}");
     }
@@ -124,18 +135,19 @@ async fn change_and_removal_never_both_succeed() {
 #[tokio::test]
 async fn tags_and_approvals_apply_at_once() {
     let test = Reloading::start().await;
-    let (fixture, monitor) = (&test.fixture, &test.fixture.control.monitor);
+    let fixture = &test.fixture;
+    let monitor = &test.fixture.control.monitor;
     let of_tag = Grant {
         role: AccessRole::Viewer,
         selector: ClusterSelector::new(&["*"], &["test"]),
     };
     let viewer = granted("bob", vec![of_tag]);
     assert!(monitor.view_now(&viewer, CLUSTER).is_ok());
-    let edit = |it: &mut Reload| {
-        it.clusters[0].registration.tags = vec!["prod".to_owned()];
+    let edit = |reload: &mut Reload| {
+        reload.clusters[0].registration.tags = vec!["prod".to_owned()];
         let mut rule = rule(1);
         rule.selector.tags = vec!["prod".to_owned()];
-        it.approvals.rules = vec![rule];
+        reload.approvals.rules = vec![rule];
     };
     test.reload(edit).await.unwrap();
     assert!(monitor.view_now(&viewer, CLUSTER).is_err());
@@ -147,15 +159,16 @@ async fn tags_and_approvals_apply_at_once() {
 #[tokio::test]
 async fn added_policy_proposes_and_removed_one_withdraws() {
     let test = Reloading::start().await;
-    let (control, ada) = (&test.fixture.control, &test.fixture.ada);
-    let with_policy = |it: &mut Reload| {
-        it.clusters[0].registration.policy = Some(Policy {
+    let control = &test.fixture.control;
+    let ada = &test.fixture.ada;
+    let with_policy = |reload: &mut Reload| {
+        reload.clusters[0].registration.policy = Some(Policy {
             replace_after_ms: 1_000,
             ..Policy::new(PolicyMode::Propose)
         });
     };
     test.fixture.cluster.kill("n3");
-    let removals: [fn(&mut Reload); 2] = [|_| {}, |it| it.clusters.clear()];
+    let removals: [fn(&mut Reload); 2] = [|_| {}, |reload| reload.clusters.clear()];
     for removal in removals {
         test.reload(with_policy).await.unwrap();
         let proposal = wait::for_some("a proposal", WAIT_LIMIT, async || {
@@ -171,11 +184,13 @@ async fn added_policy_proposes_and_removed_one_withdraws() {
 
 #[tokio::test]
 async fn added_schedule_runs_into_added_storage() {
-    let (test, folder) = (Reloading::start().await, tempfile::tempdir().unwrap());
-    let (fixture, schedules) = (&test.fixture, &test.fixture.control.schedules);
-    let edit = |it: &mut Reload| {
-        it.storage = vec![storage("backups", folder.path())];
-        it.schedules = vec![schedule("nightly", "backups")];
+    let test = Reloading::start().await;
+    let folder = tempfile::tempdir().unwrap();
+    let fixture = &test.fixture;
+    let schedules = &test.fixture.control.schedules;
+    let edit = |reload: &mut Reload| {
+        reload.storage = vec![storage("backups", folder.path())];
+        reload.schedules = vec![schedule("nightly", "backups")];
     };
     test.reload(edit).await.unwrap();
     schedules.make_due_for_tests().await;
@@ -196,33 +211,39 @@ async fn added_schedule_runs_into_added_storage() {
 #[tokio::test]
 async fn receiver_continues_and_learns_of_removal() {
     let test = Reloading::start().await;
-    let (first, second) = (Receiver::new(), Receiver::new());
+    let first = Receiver::new();
+    let second = Receiver::new();
     notify(&test.fixture, &first).await;
     test.fixture.cluster.kill("n2");
-    first.wait_for_reports(N2_SILENT, (1, 0)).await;
+    first.wait_for_reports(N2_SILENT, 1, 0).await;
 
-    let with_second = |it: &mut Reload| it.receivers = vec![second.clone()];
+    let with_second = |reload: &mut Reload| reload.receivers = vec![second.clone()];
     test.reload(with_second).await.unwrap();
     test.fixture.cluster.kill("n4");
-    second.wait_for_reports(N4_SILENT, (1, 0)).await;
+    second.wait_for_reports(N4_SILENT, 1, 0).await;
     assert_eq!(second.reports_about(N2_SILENT), (0, 0), "not repeated");
     assert_eq!(first.reports_about(N4_SILENT), (0, 0));
 
-    let without_cluster = |it: &mut Reload| {
-        with_second(it);
-        it.clusters.clear();
+    let without_cluster = |reload: &mut Reload| {
+        with_second(reload);
+        reload.clusters.clear();
     };
     test.reload(without_cluster).await.unwrap();
-    second.wait_for_reports(N2_SILENT, (0, 1)).await;
+    second.wait_for_reports(N2_SILENT, 0, 1).await;
 }
 
 #[tokio::test]
 async fn rejection_is_recorded_and_an_issue_until_corrected() {
     let test = Reloading::start().await;
-    let (control, ada) = (&test.fixture.control, &test.fixture.ada);
+    let control = &test.fixture.control;
+    let ada = &test.fixture.ada;
     let codes = || -> Vec<_> {
-        let issues = control.monitor.console_issues(ada).into_iter();
-        issues.map(|it| it.code).collect()
+        control
+            .monitor
+            .console_issues(ada)
+            .into_iter()
+            .map(|issue| issue.code)
+            .collect()
     };
     control.reject_configuration("line 3: not valid TOML").await;
     assert_eq!(codes(), [IssueCode::ConfigurationRejected]);
@@ -236,13 +257,15 @@ async fn rejection_is_recorded_and_an_issue_until_corrected() {
 #[tokio::test]
 async fn running_snapshot_keeps_removed_keys() {
     const KEY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
-    let (test, folder) = (Reloading::start().await, tempfile::tempdir().unwrap());
+    let test = Reloading::start().await;
+    let folder = tempfile::tempdir().unwrap();
     let fixture = &test.fixture;
-    let with_storage = |it: &mut Reload| it.storage = vec![storage("backups", folder.path())];
-    let with_keys = |it: &mut Reload| {
-        with_storage(it);
-        it.schedules = vec![schedule("nightly", "backups")];
-        it.schedules[0].encrypt_to = vec![KEY.to_owned()];
+    let with_storage =
+        |reload: &mut Reload| reload.storage = vec![storage("backups", folder.path())];
+    let with_keys = |reload: &mut Reload| {
+        with_storage(reload);
+        reload.schedules = vec![schedule("nightly", "backups")];
+        reload.schedules[0].encrypt_to = vec![KEY.to_owned()];
     };
     test.reload(with_keys).await.unwrap();
     fixture.cluster.next_change(Fault::Held);
@@ -261,14 +284,15 @@ async fn running_snapshot_keeps_removed_keys() {
 async fn stricter_rule_cancels_plan_that_awaits_approval() {
     let test = Reloading::start().await;
     let fixture = &test.fixture;
-    test.reload(|it| it.approvals.rules = vec![rule(1)])
+    test.reload(|reload| reload.approvals.rules = vec![rule(1)])
         .await
         .unwrap();
     let plan = submit(fixture, &replace("n3")).await;
-    test.reload(|it| it.approvals.rules = vec![rule(2)])
+    test.reload(|reload| reload.approvals.rules = vec![rule(2)])
         .await
         .unwrap();
-    let (bob, reason) = (approver("bob"), because("checked"));
+    let bob = approver("bob");
+    let reason = because("checked");
     fixture
         .control
         .plans
@@ -286,8 +310,10 @@ async fn stricter_rule_cancels_plan_that_awaits_approval() {
 async fn started_plan_waits_for_newly_required_approval() {
     for is_paused in [false, true] {
         let test = Reloading::start().await;
-        let (fixture, reason) = (&test.fixture, because("checked"));
-        let (plans, ada) = (&fixture.control.plans, &fixture.ada);
+        let fixture = &test.fixture;
+        let reason = because("checked");
+        let plans = &fixture.control.plans;
+        let ada = &fixture.ada;
         let plan = submit(fixture, &replace("n3")).await;
         wait_for_state(fixture, &plan, PlanState::Waiting).await;
         if is_paused {
@@ -316,7 +342,8 @@ async fn started_plan_waits_for_newly_required_approval() {
 #[tokio::test]
 async fn started_plan_pauses_if_no_approval_comes() {
     let test = Reloading::start().await;
-    let (fixture, reason) = (&test.fixture, because("checked"));
+    let fixture = &test.fixture;
+    let reason = because("checked");
     let plan = submit(fixture, &replace("n3")).await;
     wait_for_state(fixture, &plan, PlanState::Waiting).await;
     let mut brief = rule(1);
@@ -342,13 +369,15 @@ async fn started_plan_pauses_if_no_approval_comes() {
 async fn read_only_does_not_hand_open_work_to_another_name() {
     let test = Reloading::start().await;
     let plan = submit(&test.fixture, &replace("n3")).await;
-    let brake = |it: &mut Reload| it.clusters[0].registration.read_only = true;
-    let second_name = |it: &mut Reload| {
-        let (directory, driver) = (test.fixture.directory.path(), test.fixture.cluster.driver());
-        it.clusters
+    let brake = |reload: &mut Reload| reload.clusters[0].registration.read_only = true;
+    let second_name = |reload: &mut Reload| {
+        let directory = test.fixture.directory.path();
+        let driver = test.fixture.cluster.driver();
+        reload
+            .clusters
             .extend(settings_with(directory, driver).clusters);
-        it.clusters[1].registration.name = "green".into();
-        brake(it);
+        reload.clusters[1].registration.name = "green".into();
+        brake(reload);
     };
     // In one reload, and then in two.
     for _ in 0..2 {

@@ -7,8 +7,8 @@ use quorate_model::{
     AccessRole, Action, Change, ChangeState,
     audit::{Entry, EntryKind, Outcome},
 };
-use quorate_simulated::{Cluster, Fault};
-use quorate_test_support::{
+use quorate_simulated::{Fault, SimulatedCluster};
+use quorate_test_base::{
     stored::{accept, refuse},
     wait,
 };
@@ -34,45 +34,56 @@ impl CrashingServer {
     pub async fn submit_change(
         &self,
         directory: &Path,
-        cluster: &Cluster,
+        cluster: &SimulatedCluster,
         action: Action,
     ) -> Change {
-        let (settings, cluster) = (settings(directory, cluster), cluster.clone());
-        let task = self.runtime.spawn(async move {
-            let control = Control::start(settings).await.unwrap();
-            let directory = tempfile::tempdir().unwrap();
-            let ada = person("ada", AccessRole::Admin);
-            let fixture = Fixture {
-                control,
-                cluster,
-                directory,
-                ada,
-            };
-            fixture.settled().await;
-            let change = fixture.ask(&fixture.ada, &action).await.unwrap();
-            fixture.wait_until_sent().await;
-            change
-        });
-        task.await.unwrap()
+        let settings = settings(directory, cluster);
+        let cluster = cluster.clone();
+        self.runtime
+            .spawn(async move {
+                let control = Control::start(settings).await.unwrap();
+                let directory = tempfile::tempdir().unwrap();
+                let ada = person("ada", AccessRole::Admin);
+                let fixture = Fixture {
+                    control,
+                    cluster,
+                    directory,
+                    ada,
+                };
+                fixture.settled().await;
+                let change = fixture.ask(&fixture.ada, &action).await.unwrap();
+                fixture.wait_until_sent().await;
+                change
+            })
+            .await
+            .unwrap()
     }
 
     /// Like [`CrashingServer::submit_change`], but waits until the change has ended, which the store cannot save.
-    async fn ends_unsaved(&self, directory: &Path, cluster: &Cluster, action: Action) -> Change {
-        let (settings, cluster) = (settings(directory, cluster), cluster.clone());
+    async fn ends_unsaved(
+        &self,
+        directory: &Path,
+        cluster: &SimulatedCluster,
+        action: Action,
+    ) -> Change {
+        let settings = settings(directory, cluster);
+        let cluster = cluster.clone();
         let path = directory.to_owned();
-        let task = self.runtime.spawn(async move {
-            let fixture = Fixture {
-                control: Control::start(settings).await.unwrap(),
-                cluster,
-                directory: tempfile::tempdir().unwrap(),
-                ada: person("ada", AccessRole::Admin),
-            };
-            fixture.settled().await;
-            refuse(&path, "UPDATE", "changes").await;
-            let change = fixture.ask(&fixture.ada, &action).await.unwrap();
-            fixture.ended(&change).await
-        });
-        task.await.unwrap()
+        self.runtime
+            .spawn(async move {
+                let fixture = Fixture {
+                    control: Control::start(settings).await.unwrap(),
+                    cluster,
+                    directory: tempfile::tempdir().unwrap(),
+                    ada: person("ada", AccessRole::Admin),
+                };
+                fixture.settled().await;
+                refuse(&path, "UPDATE", "changes").await;
+                let change = fixture.ask(&fixture.ada, &action).await.unwrap();
+                fixture.ended(&change).await
+            })
+            .await
+            .unwrap()
     }
 
     /// Aborts all tasks immediately.
@@ -84,13 +95,17 @@ impl CrashingServer {
 }
 
 async fn started(fixture: &Fixture) -> Vec<Entry> {
-    let entries = fixture.entries().await.into_iter();
-    entries.filter(|entry| entry.action == "started").collect()
+    fixture
+        .entries()
+        .await
+        .into_iter()
+        .filter(|entry| entry.action == "started")
+        .collect()
 }
 
 #[tokio::test]
 async fn open_change_is_verified_after_restart_and_never_resent() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     let directory = tempfile::tempdir().unwrap();
     cluster.apply_after(Duration::from_secs(3_600));
     let doomed = CrashingServer::new();
@@ -131,7 +146,7 @@ async fn open_change_is_verified_after_restart_and_never_resent() {
 
 #[tokio::test]
 async fn change_without_response_or_evidence_ends_unknown() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     let directory = tempfile::tempdir().unwrap();
     cluster.next_change(Fault::Slow(Duration::from_secs(3_600)));
     let doomed = CrashingServer::new();
@@ -164,7 +179,7 @@ async fn change_without_response_or_evidence_ends_unknown() {
 
 #[tokio::test]
 async fn audited_outcome_missing_in_store_is_not_audited_again() {
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     let directory = tempfile::tempdir().unwrap();
     let doomed = CrashingServer::new();
     let change = doomed
@@ -285,7 +300,7 @@ mod sqlite {
 
     #[tokio::test]
     async fn open_intent_without_change_closes_as_unknown() {
-        let cluster = Cluster::healthy(3, 1);
+        let cluster = SimulatedCluster::healthy(3, 1);
         let directory = tempfile::tempdir().unwrap();
         cluster.apply_after(Duration::from_millis(50));
         let doomed = CrashingServer::new();

@@ -7,7 +7,7 @@ use quorate_model::{
     RestoreFailure, RestoreLevel, RestoreTest, Timestamp,
     audit::Outcome,
 };
-use quorate_simulated::Cluster;
+use quorate_simulated::SimulatedCluster;
 
 use crate::{
     fixture::{CLUSTER, Fixture, person},
@@ -58,7 +58,9 @@ async fn listed(fixture: &Fixture) -> Vec<RestoreTest> {
 }
 
 async fn until_ended(fixture: &Fixture, code: IssueCode) {
-    fixture.wait_for_view(|it| it.issue(code).is_none()).await;
+    fixture
+        .wait_for_view(|view| view.issue(code).is_none())
+        .await;
 }
 
 /// Requires a test every 8 days.
@@ -91,12 +93,19 @@ async fn failed_restore_test_is_issue_until_one_passes() {
     let snapshots = fixture.snapshots().await;
     assert_eq!(good.snapshot_at, Some(snapshots[0].at));
     assert!(good.at >= snapshots[0].at, "{good:?}");
-    let tests: Vec<_> = snapshots.into_iter().map(|it| it.restore_test).collect();
+    let tests: Vec<_> = snapshots
+        .into_iter()
+        .map(|snapshot| snapshot.restore_test)
+        .collect();
     assert_eq!(tests, [Some(good), Some(failed)]);
 
-    let entries = fixture.entries().await.into_iter();
-    let entries: Vec<_> = entries.filter(|it| it.action == "restore_test").collect();
-    let outcomes: Vec<_> = entries.iter().map(|it| it.outcome).collect();
+    let entries: Vec<_> = fixture
+        .entries()
+        .await
+        .into_iter()
+        .filter(|entry| entry.action == "restore_test")
+        .collect();
+    let outcomes: Vec<_> = entries.iter().map(|entry| entry.outcome).collect();
     assert_eq!(outcomes, [Some(Outcome::Failed), Some(Outcome::Succeeded)]);
     assert_eq!(entries[0].received["snapshot"], first);
     assert_eq!(entries[0].actor.name, "timer");
@@ -104,7 +113,7 @@ async fn failed_restore_test_is_issue_until_one_passes() {
 
 #[tokio::test]
 async fn only_test_of_recent_snapshot_ends_overdue_issue() {
-    let fixture = Fixture::with(Cluster::healthy(3, 1), require_tests).await;
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 1), require_tests).await;
     // Otherwise, a scheduled snapshot would run next to that of the test. Pausing also saves the state.
     let schedules = &fixture.control.schedules;
     let pause = || schedules.set_paused(&fixture.ada, "nightly", true, "");
@@ -129,23 +138,23 @@ async fn only_test_of_recent_snapshot_ends_overdue_issue() {
 async fn rejects_contradictions_and_unsafe_texts() {
     let fixture = Fixture::small().await;
     let edits: [fn(&mut RestoreTest); 10] = [
-        |it| it.cluster = "green".into(),
-        |it| it.passed = false,
-        |it| it.failure = Some(RestoreFailure::WrongKey),
-        |it| it.level = None,
-        |it| it.snapshot = None,
-        |it| it.snapshot_at = Timestamp::parse("2999-01-01T00:00:00Z"),
-        |it| it.text.clear(),
-        |it| it.text = "x".repeat(2_001),
-        |it| it.program = Some("etcd\u{202e}".to_owned()),
-        |it| it.snapshot = Some("a\nb".to_owned()),
+        |report| report.cluster = "green".into(),
+        |report| report.passed = false,
+        |report| report.failure = Some(RestoreFailure::WrongKey),
+        |report| report.level = None,
+        |report| report.snapshot = None,
+        |report| report.snapshot_at = Timestamp::parse("2999-01-01T00:00:00Z"),
+        |report| report.text.clear(),
+        |report| report.text = "x".repeat(2_001),
+        |report| report.program = Some("etcd\u{202e}".to_owned()),
+        |report| report.snapshot = Some("a\nb".to_owned()),
     ];
     for edit in edits {
         let mut test = passed("s-1");
         edit(&mut test);
         let answer = report(&fixture, test.clone()).await;
         assert!(
-            answer.is_err_and(|it| it.problem().code == "invalid"),
+            answer.is_err_and(|error| error.problem().code == "invalid"),
             "{test:?}"
         );
     }

@@ -22,7 +22,8 @@ const LIFE: Duration = Duration::from_secs(3_600);
 
 /// A user with an account, a password and the session `NAME-1`.
 async fn create_user(fixture: &Fixture, name: &str, roles: &[AccessRole]) -> Operator {
-    let (control, peer) = (&fixture.control, source("10.0.0.1"));
+    let control = &fixture.control;
+    let peer = source("10.0.0.1");
     let machine = control.access.command_line_operator();
     let made = control.accounts.create(&machine, name, everywhere(roles));
     let (account, link) = made.await.unwrap();
@@ -71,10 +72,11 @@ impl Staff {
 /// The operator of this session's next request.
 async fn again(control: &Control, account: &str, session: &str) -> Option<Operator> {
     let peer = source("10.0.0.1");
-    let found = control
+    control
         .access
-        .operator(account, AuthMethod::Password, session, peer);
-    found.await.unwrap()
+        .operator(account, AuthMethod::Password, session, peer)
+        .await
+        .unwrap()
 }
 
 /// A token with these roles, created by `operator`.
@@ -106,7 +108,8 @@ async fn question(fixture: &Fixture, operator: &Operator) -> String {
 
 /// A proof for a removal, by password.
 async fn proof(fixture: &Fixture, operator: &Operator) -> (ProofId, ProtectedAction) {
-    let (control, ask) = (&fixture.control, question(fixture, operator).await);
+    let control = &fixture.control;
+    let ask = question(fixture, operator).await;
     let password = Secret::new(PASSWORD);
     let verified = control.step_up.by_password(operator, &ask, password).await;
     control
@@ -134,17 +137,18 @@ async fn approve_as(
 
 /// People whose approval counts.
 fn given(change: &Change) -> Vec<&str> {
-    let given = change.approvals.iter().flat_map(|it| &it.given);
+    let given = change
+        .approvals
+        .iter()
+        .flat_map(|approvals| &approvals.given);
     given.map(|given| given.by.name.as_str()).collect()
 }
 
 /// Two people approve the change of a requester who has lost the permission: it ends without being
 /// sent.
 async fn is_void(fixture: &Fixture, change: &Change) {
-    let (erin, finn) = (
-        person("erin", AccessRole::Approver),
-        person("finn", AccessRole::Approver),
-    );
+    let erin = person("erin", AccessRole::Approver);
+    let finn = person("finn", AccessRole::Approver);
     approve_as(fixture, &erin, change).await.unwrap();
     let last = approve_as(fixture, &finn, change).await.unwrap();
     let why = "The requester no longer has permission";
@@ -170,13 +174,13 @@ async fn disabling_account_revokes_everything_it_has() {
 
     let machine = control.access.command_line_operator();
     // One administrator must remain.
-    let root = control
+    control
         .accounts
-        .create(&machine, "root", everywhere(&[AccessRole::Admin]));
-    root.await.unwrap();
+        .create(&machine, "root", everywhere(&[AccessRole::Admin]))
+        .await
+        .unwrap();
     for name in ["bob", "dana"] {
-        let off = control.accounts.disable(&machine, name, true);
-        off.await.unwrap();
+        control.accounts.disable(&machine, name).await.unwrap();
     }
     assert!(!control.sessions.is_valid("bob-1").await.unwrap());
     assert!(again(control, &bob.actor.subject, "bob-1").await.is_none());
@@ -205,8 +209,7 @@ async fn disabling_account_revokes_everything_it_has() {
     assert!(fixture.cluster.sent().is_empty());
 
     // A re-enabled user signs in again; long-lived items work again.
-    let on = control.accounts.disable(&machine, "bob", false);
-    on.await.unwrap();
+    control.accounts.enable(&machine, "bob").await.unwrap();
     assert!(!control.sessions.is_valid("bob-1").await.unwrap());
     let back = holder(&fixture, &bobs).await.unwrap();
     assert_eq!(back.grants, everywhere(&[AccessRole::Admin]));
@@ -229,15 +232,17 @@ async fn revoked_role_no_longer_works_anywhere() {
 
     let machine = control.access.command_line_operator();
     // One administrator must remain.
-    let root = control
+    control
         .accounts
-        .create(&machine, "root", everywhere(&[AccessRole::Admin]));
-    root.await.unwrap();
+        .create(&machine, "root", everywhere(&[AccessRole::Admin]))
+        .await
+        .unwrap();
     for name in ["bob", "dana"] {
-        let less = control
+        control
             .accounts
-            .set_grants(&machine, name, everywhere(&[AccessRole::Viewer]));
-        less.await.unwrap();
+            .set_grants(&machine, name, everywhere(&[AccessRole::Viewer]))
+            .await
+            .unwrap();
     }
     // The session continues with the remaining roles, under the same ID.
     let now = again(control, &bob.actor.subject, "bob-1").await.unwrap();
@@ -266,10 +271,11 @@ async fn revoked_role_no_longer_works_anywhere() {
     is_void(&fixture, &own).await;
     assert!(fixture.cluster.sent().is_empty());
 
-    let more = control
+    control
         .accounts
-        .set_grants(&machine, "bob", everywhere(&[AccessRole::Admin]));
-    more.await.unwrap();
+        .set_grants(&machine, "bob", everywhere(&[AccessRole::Admin]))
+        .await
+        .unwrap();
     let back = holder(&fixture, &bobs).await.unwrap();
     assert_eq!(back.grants, everywhere(&[AccessRole::Admin]));
 }

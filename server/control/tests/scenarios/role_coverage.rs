@@ -23,6 +23,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("accounts.create", Permission::Administer),
     ("accounts.create_link", Permission::Administer),
     ("accounts.disable", Permission::Administer),
+    ("accounts.enable", Permission::Administer),
     ("accounts.set_grants", Permission::Administer),
     ("accounts.create_token", Permission::Administer),
     ("accounts.revoke_token", Permission::Administer),
@@ -117,7 +118,6 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "monitor.refresh",
             "monitor.ticks",
             "monitor.events",
-            "monitor.history",
             "monitor.activity",
             "monitor.activity_overview",
             "monitor.groups",
@@ -148,7 +148,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "snapshots.restore_tests",
             "snapshots.newest_restore_tests",
             "schedules.list",
-            "monitor.problems",
+            "monitor.issues",
             "monitor.console_issues",
         ],
     ),
@@ -186,7 +186,8 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
 /// Calls one guarded use case with items that do not exist: allowed callers get an error about
 /// that, or do no harm.
 async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(), ControlError> {
-    let (all, viewer) = (Filter::default(), everywhere(&[AccessRole::Viewer]));
+    let all = Filter::default();
+    let viewer = everywhere(&[AccessRole::Viewer]);
     let hour = Duration::from_secs(3_600);
     match name {
         "accounts.list" => control.accounts.list(operator).await.map(drop),
@@ -209,7 +210,8 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
                 .await
                 .map(drop)
         }
-        "accounts.disable" => control.accounts.disable(operator, "none", true).await,
+        "accounts.disable" => control.accounts.disable(operator, "none").await,
+        "accounts.enable" => control.accounts.enable(operator, "none").await,
         "accounts.set_grants" => control.accounts.set_grants(operator, "none", viewer).await,
         "accounts.create_token" => control
             .accounts
@@ -221,12 +223,12 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
         "step_up.passkey_remove" => control.step_up.passkey_remove(operator, "none").await,
         "audit_administration.erase" => control
             .audit_administration
-            .erase(operator, (None, Some("none")), "on request")
+            .erase(operator, None, Some("none"), "on request")
             .await
             .map(drop),
         "audit_administration.preview_erasure" => control
             .audit_administration
-            .preview_erasure(operator, (None, Some("none")))
+            .preview_erasure(operator, None, Some("none"))
             .await
             .map(drop),
         "audit_administration.suspicion" => control
@@ -244,7 +246,7 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
         }
         "audit_administration.add_hold" => control
             .audit_administration
-            .add_hold(operator, (None, None), "case 12")
+            .add_hold(operator, None, None, "case 12")
             .await
             .map(drop),
         "audit_administration.release_hold" => {
@@ -303,7 +305,7 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
             .map(drop),
         "snapshots.release" => control
             .snapshots
-            .release(operator, (CLUSTER, "none"), "rebuilt")
+            .release(operator, CLUSTER, "none", "rebuilt")
             .await
             .map(drop),
         "snapshots.report_restore_test" => control
@@ -377,9 +379,11 @@ fn every_use_case_declares_required_role() {
     let mut listed: Vec<&str> = PERMISSIONS.iter().map(|(name, _)| *name).collect();
     listed.extend(WITHOUT_PERMISSION.iter().flat_map(|(_, names)| *names));
     listed.sort_unstable();
-    let all = use_cases().into_iter();
-    let with_operator = all.filter(|(_, head)| head.contains("operator: &Operator"));
-    let mut found: Vec<String> = with_operator.map(|(name, _)| name).collect();
+    let mut found: Vec<String> = use_cases()
+        .into_iter()
+        .filter(|(_, head)| head.contains("operator: &Operator"))
+        .map(|(name, _)| name)
+        .collect();
     found.sort();
     assert_eq!(found, listed);
     // No other type has functions with a caller.

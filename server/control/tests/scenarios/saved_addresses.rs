@@ -5,98 +5,71 @@ use std::{
     time::Duration,
 };
 
-use async_trait::async_trait;
 use quorate_control::{Control, ControlError};
-use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
-use quorate_model::{ClusterView, IssueCode, Kind, LeaderStatus, MemberId, Observation, Step};
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_driver_api::Driver;
+use quorate_model::{ClusterView, IssueCode, LeaderStatus};
+use quorate_simulated::{DriverHooks, SimulatedCluster};
+use quorate_test_base::wait;
 use url::Url;
 
 use super::fixture::{CLUSTER, WAIT_LIMIT, person, settings_with};
 
-/// A driver with dead seeds: it reaches the cluster only through the saved addresses.
+/// Where a driver reaches the cluster.
+#[derive(Clone, Copy)]
+enum Reach {
+    Seeds,
+    SavedAddresses,
+    /// As if the members had moved.
+    Nowhere,
+}
+
+/// A driver that records the saved addresses that it gets.
 struct SavedAddressDriver {
     driver: Arc<dyn Driver>,
-    seeds: Vec<String>,
-    seeds_answer: bool,
-    /// Ignores the saved addresses, as if the members had moved.
-    unresponsive: bool,
-    recalled: Mutex<Option<Vec<String>>>,
+    seed: String,
+    recalled: Arc<Mutex<Option<Vec<Url>>>>,
 }
 
 impl SavedAddressDriver {
-    fn new(cluster: &Cluster, seed: &str, seeds_answer: bool) -> Arc<Self> {
-        Arc::new(Self {
-            driver: cluster.driver(),
-            seeds: vec![seed.to_owned()],
-            seeds_answer,
-            unresponsive: false,
-            recalled: Mutex::new(None),
-        })
+    fn new(cluster: &SimulatedCluster, seed: &str, reach: Reach) -> Self {
+        let recalled: Arc<Mutex<Option<Vec<Url>>>> = Arc::default();
+        let shared = Arc::clone(&recalled);
+        let driver = cluster.driver_with(DriverHooks {
+            after_poll: Box::new(move |context, observation| {
+                let mut recalled = shared.lock().unwrap();
+                *recalled = context.fallback.clone().or(recalled.take());
+                let is_reached = match reach {
+                    Reach::Seeds => true,
+                    Reach::SavedAddresses => recalled.is_some(),
+                    Reach::Nowhere => false,
+                };
+                if !is_reached {
+                    observation.membership = None;
+                    observation.nodes.clear();
+                }
+            }),
+            ..DriverHooks::default()
+        });
+        Self {
+            driver,
+            seed: seed.to_owned(),
+            recalled,
+        }
     }
 
-    fn unresponsive(cluster: &Cluster, seed: &str) -> Arc<Self> {
-        let driver = Self::new(cluster, seed, false);
-        Arc::new(Self {
-            unresponsive: true,
-            ..Arc::into_inner(driver).unwrap()
-        })
-    }
-
-    fn recalled(&self) -> Option<Vec<String>> {
+    fn recalled(&self) -> Option<Vec<Url>> {
         self.recalled.lock().unwrap().clone()
     }
 }
 
-#[async_trait]
-impl Driver for SavedAddressDriver {
-    fn kind(&self) -> Kind {
-        self.driver.kind()
-    }
-
-    async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
-        let mut seen = self.driver.poll(depth, deadline).await;
-        if !self.seeds_answer && (self.unresponsive || self.recalled().is_none()) {
-            seen.membership = None;
-            seen.nodes.clear();
-        }
-        seen
-    }
-
-    async fn apply(&self, step: &Step, place: &SnapshotTarget) -> Applied {
-        self.driver.apply(step, place).await
-    }
-
-    async fn confirm_replication(
-        &self,
-        members: &[MemberId],
-        deadline: Duration,
-    ) -> Option<Vec<MemberId>> {
-        self.driver.confirm_replication(members, deadline).await
-    }
-
-    fn seeds(&self) -> Vec<String> {
-        self.seeds.clone()
-    }
-
-    fn set_fallback_addresses(&self, places: &[Url]) {
-        let places = places.iter().map(ToString::to_string).collect();
-        *self.recalled.lock().unwrap() = Some(places);
-    }
-
-    async fn diagnose(&self) -> Vec<Diagnosis> {
-        Vec::new()
-    }
-}
-
-async fn start(directory: &std::path::Path, driver: &Arc<SavedAddressDriver>) -> Control {
+async fn start(directory: &std::path::Path, driver: &SavedAddressDriver) -> Control {
     wait::for_some(
         "the former console let go of its files",
         WAIT_LIMIT,
         async || {
-            let driver: Arc<dyn Driver> = Arc::<SavedAddressDriver>::clone(driver);
-            match Control::start(settings_with(directory, driver)).await {
+            let mut settings = settings_with(directory, Arc::clone(&driver.driver));
+            settings.clusters[0].seeds = vec![driver.seed.clone()];
+            match Control::start(settings).await {
                 Ok(control) => Some(control),
                 Err(ControlError::AlreadyRunning { .. }) => None,
                 Err(other) => panic!("{other}"),
@@ -116,13 +89,13 @@ async fn wait_for_view(control: &Control, wanted: impl Fn(&ClusterView) -> bool)
 }
 
 /// The data directory of a server that reached the cluster through `seed`.
-async fn saved_from(seed: &str) -> (Cluster, tempfile::TempDir) {
-    let cluster = Cluster::healthy(3, 1);
+async fn saved_from(seed: &str) -> (SimulatedCluster, tempfile::TempDir) {
+    let cluster = SimulatedCluster::healthy(3, 1);
     cluster.status_timeout(Duration::from_millis(300));
     let directory = tempfile::tempdir().unwrap();
     let control = start(
         directory.path(),
-        &SavedAddressDriver::new(&cluster, seed, true),
+        &SavedAddressDriver::new(&cluster, seed, Reach::Seeds),
     )
     .await;
     wait_for_view(&control, |view| view.leader.status == LeaderStatus::Agreed).await;
@@ -131,27 +104,29 @@ async fn saved_from(seed: &str) -> (Cluster, tempfile::TempDir) {
 }
 
 fn remembered(view: &ClusterView) -> Option<&str> {
-    let mut issues = view.issues.iter();
-    let found = issues.find(|issue| issue.code == IssueCode::MembershipRemembered);
+    let found = view
+        .issues
+        .iter()
+        .find(|issue| issue.code == IssueCode::MembershipRemembered);
     found.map(|issue| issue.text.as_str())
 }
 
 #[tokio::test]
 async fn start_without_reachable_seeds_uses_saved_addresses() {
     let (cluster, directory) = saved_from("http://seed:1").await;
-    let driver = SavedAddressDriver::new(&cluster, "http://seed:1", false);
+    let driver = SavedAddressDriver::new(&cluster, "http://seed:1", Reach::SavedAddresses);
     let control = start(directory.path(), &driver).await;
     let view = wait_for_view(&control, |view| view.leader.status == LeaderStatus::Agreed).await;
     assert_eq!(remembered(&view), None);
-    let places = driver.recalled().unwrap();
-    assert_eq!(places.len(), 4, "{places:?}");
+    let addresses = driver.recalled().unwrap();
+    assert_eq!(addresses.len(), 4, "{addresses:?}");
     control.stop().await;
 }
 
 #[tokio::test]
 async fn saved_membership_has_its_timestamp() {
     let (cluster, directory) = saved_from("http://seed:1").await;
-    let driver = SavedAddressDriver::unresponsive(&cluster, "http://seed:1");
+    let driver = SavedAddressDriver::new(&cluster, "http://seed:1", Reach::Nowhere);
     let control = start(directory.path(), &driver).await;
     let view = wait_for_view(&control, |view| remembered(view).is_some()).await;
     assert_eq!(view.members.len(), 4);
@@ -163,7 +138,7 @@ async fn saved_membership_has_its_timestamp() {
 #[tokio::test]
 async fn changed_seeds_discard_saved_addresses() {
     let (cluster, directory) = saved_from("http://seed:1").await;
-    let driver = SavedAddressDriver::unresponsive(&cluster, "http://another:1");
+    let driver = SavedAddressDriver::new(&cluster, "http://another:1", Reach::Nowhere);
     let control = start(directory.path(), &driver).await;
     wait_for_view(&control, |view| remembered(view).is_some()).await;
     // The second poll starts after the first, in which no node responded.

@@ -8,8 +8,8 @@ use std::{
 
 use quorate_control::{Settings, diagnose};
 use quorate_model::{ClusterView, IssueCode, Kind};
-use quorate_simulated::Cluster;
-use quorate_test_support::{stored::Part, wait};
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::{stored::Part, wait};
 
 use crate::fixture::{Fixture, WAIT_LIMIT, settings};
 
@@ -20,8 +20,10 @@ const STOPS: usize = 10;
 async fn write(fixture: &Fixture) -> u64 {
     let index = |view: &ClusterView| {
         let leader = view.leader.member.as_ref();
-        let mut members = view.members.iter();
-        members.find(|it| Some(&it.id) == leader)?.applied_index
+        view.members
+            .iter()
+            .find(|member| Some(&member.id) == leader)?
+            .applied_index
     };
     let before = fixture.wait_for_view(|view| index(view).is_some()).await;
     let after = index(&before).unwrap() + 5;
@@ -38,13 +40,15 @@ async fn saved_index(directory: &Path) -> u64 {
     let summary = select.fetch_one(&mut connection).await.unwrap();
     connection.close().await.unwrap();
     let summary: serde_json::Value = serde_json::from_str(&summary).unwrap();
-    summary["history"]["highest"]["index"].as_u64().unwrap()
+    summary["data"]["history"]["highest"]["index"]
+        .as_u64()
+        .unwrap()
 }
 
 #[tokio::test]
 async fn every_stop_saves_the_last_position() {
     let mut directory = tempfile::tempdir().unwrap();
-    let mut cluster = Cluster::healthy(3, 0);
+    let mut cluster = SimulatedCluster::healthy(3, 0);
     for _ in 0..STOPS {
         let fixture = Fixture::again(directory, cluster).await;
         let index = write(&fixture).await;
@@ -62,7 +66,7 @@ fn register_as_real(settings: &mut Settings) {
 fn store_files(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let paths = fs::read_dir(directory)
         .unwrap()
-        .map(|it| it.unwrap().path());
+        .map(|entry| entry.unwrap().path());
     paths
         .filter(|path| path.to_string_lossy().contains("quorate.db"))
         .filter_map(|path| Some((path.clone(), fs::read(path).ok()?)))
@@ -75,7 +79,7 @@ mod sqlite {
 
     #[tokio::test]
     async fn check_finds_lower_index_and_writes_nothing() {
-        let fixture = Fixture::with(Cluster::healthy(3, 0), register_as_real).await;
+        let fixture = Fixture::with(SimulatedCluster::healthy(3, 0), register_as_real).await;
         write(&fixture).await;
         let (directory, _) = fixture.stop().await;
         let before = wait::for_some("the write-ahead file is gone", WAIT_LIMIT, async || {
@@ -84,12 +88,12 @@ mod sqlite {
         })
         .await;
 
-        let mut restored = settings(directory.path(), &Cluster::healthy(3, 0));
+        let mut restored = settings(directory.path(), &SimulatedCluster::healthy(3, 0));
         register_as_real(&mut restored);
         let diagnoses = diagnose(&restored.clusters, directory.path()).await;
         let mut issues = diagnoses.clusters[0].issues.iter();
         assert!(
-            issues.any(|it| it.code == IssueCode::DataWentBack),
+            issues.any(|issue| issue.code == IssueCode::DataWentBack),
             "{diagnoses:#?}"
         );
         let after = store_files(directory.path());

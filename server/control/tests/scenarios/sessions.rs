@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use quorate_control::{Control, ControlError, ProviderSignOut, SIGNED_ON, SessionRecord, Settings};
 use quorate_model::AccessRole;
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 
 use crate::{
     account_fixture::AccountFixture,

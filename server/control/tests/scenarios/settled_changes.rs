@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_model::{Change, ChangeState, StepState, audit::Outcome};
 use quorate_simulated::Fault;
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 
 use crate::fixture::{Fixture, WAIT_LIMIT, assert_ended, promote};
 
@@ -19,9 +19,13 @@ async fn unknown_promotion(fixture: &Fixture) -> Change {
 }
 
 async fn outcomes(fixture: &Fixture, change: &Change) -> Vec<Outcome> {
-    let story = fixture.story().await.into_iter();
-    let own = story.filter(|entry| entry.intent_seq == change.intent_seq);
-    own.filter_map(|entry| entry.outcome).collect()
+    fixture
+        .story()
+        .await
+        .into_iter()
+        .filter(|entry| entry.intent_seq == change.intent_seq)
+        .filter_map(|entry| entry.outcome)
+        .collect()
 }
 
 async fn assert_settled(fixture: &Fixture, change: &Change) {
@@ -33,7 +37,12 @@ async fn assert_settled(fixture: &Fixture, change: &Change) {
     .await;
     let words = ["observed later", "n4 is now a voter"];
     assert_ended(&settled, ChangeState::Succeeded, &words);
-    assert!(settled.steps.iter().all(|it| it.state == StepState::Done));
+    assert!(
+        settled
+            .steps
+            .iter()
+            .all(|step| step.state == StepState::Done)
+    );
     assert_eq!(
         outcomes(fixture, change).await,
         [Outcome::Unknown, Outcome::Succeeded]

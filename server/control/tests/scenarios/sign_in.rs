@@ -5,7 +5,7 @@ use quorate_model::{
     AccessRole, AuthMethod, Secret,
     audit::{EntryKind, Outcome},
 };
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 
 use crate::{
     account_fixture::{AccountFixture, PASSWORD},
@@ -53,13 +53,17 @@ async fn sign_in_link_allows_password_reset() {
     let refused = control.sign_in.set_password(&ada, None, new()).await;
     assert!(matches!(refused, Err(ControlError::SignInFailed)));
     let peer = source("10.0.0.1");
-    let by_link = control.access.operator(
-        &ada.actor.subject,
-        AuthMethod::SignInLink,
-        "ada-1",
-        peer.clone(),
-    );
-    let by_link = by_link.await.unwrap().unwrap();
+    let by_link = control
+        .access
+        .operator(
+            &ada.actor.subject,
+            AuthMethod::SignInLink,
+            "ada-1",
+            peer.clone(),
+        )
+        .await
+        .unwrap()
+        .unwrap();
     assert_eq!(by_link.actor.means, AuthMethod::SignInLink);
     // A link that was already used to set a password cannot set another one.
     let stale = control.sign_in.set_password(&by_link, None, new()).await;
@@ -102,7 +106,8 @@ async fn concurrent_uses_of_link_sign_in_once() {
         .await
         .unwrap();
     let tries = (0..8).map(|number| {
-        let (control, link) = (fixture.control.clone(), link.clone());
+        let control = fixture.control.clone();
+        let link = link.clone();
         async move {
             control
                 .sign_in

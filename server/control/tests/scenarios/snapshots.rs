@@ -3,14 +3,15 @@
 use std::path::Path;
 
 use quorate_control::{
-    ControlError, CopyState, Schedule, Snapshot, SnapshotLimits, SnapshotSchedule, StorageSettings,
+    ControlError, Schedule, Snapshot, SnapshotLimits, SnapshotSchedule, StorageSettings,
 };
 use quorate_model::{
-    AccessRole, Action, ChangeState, ClusterSelector, ClusterView, Issue, IssueCode, KeepRule,
+    AccessRole, Action, ChangeState, ClusterSelector, ClusterView, CopyState, Issue, IssueCode,
+    KeepRule,
     audit::{EntryKind, Outcome},
 };
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 
 use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, person};
 
@@ -38,10 +39,13 @@ async fn oldest_snapshots_are_removed_after_audit_entry() {
         .filter(|entry| entry.action == "snapshot_removed")
         .collect();
     let of: Vec<_> = removed.iter().map(|entry| entry.change.clone()).collect();
-    let oldest: Vec<_> = taken[..2].iter().map(|it| Some(it.id.clone())).collect();
+    let oldest: Vec<_> = taken[..2]
+        .iter()
+        .map(|snapshot| Some(snapshot.id.clone()))
+        .collect();
     assert_eq!(of, oldest, "each once, the oldest first");
-    assert!(removed.iter().all(|it| it.kind == EntryKind::Console));
-    assert!(removed.iter().all(|it| it.seen["sha256"].is_string()));
+    assert!(removed.iter().all(|entry| entry.kind == EntryKind::Console));
+    assert!(removed.iter().all(|entry| entry.seen["sha256"].is_string()));
 
     let gone = taken[0].snapshot.clone().unwrap();
     assert!(
@@ -74,8 +78,10 @@ async fn oversized_snapshot_is_kept_while_newest() {
     wait::for_some("the first is gone", WAIT_LIMIT, async || {
         let listed = fixture.snapshots().await;
         let here = |id: &Option<String>| {
-            let of = listed.iter().find(|it| Some(&it.id) == id.as_ref());
-            of.is_some_and(|it| it.here)
+            let of = listed
+                .iter()
+                .find(|snapshot| Some(&snapshot.id) == id.as_ref());
+            of.is_some_and(|snapshot| snapshot.here)
         };
         (here(&second.snapshot) && !here(&first.snapshot)).then_some(())
     })
@@ -127,7 +133,7 @@ pub fn schedule(name: &str, storage: &str) -> SnapshotSchedule {
 
 /// With the schedule `nightly`, which keeps two snapshots in `folder`.
 pub async fn scheduled(folder: &Path) -> Fixture {
-    Fixture::with(Cluster::healthy(3, 1), |settings| {
+    Fixture::with(SimulatedCluster::healthy(3, 1), |settings| {
         settings.storage = vec![storage("backups", folder)];
         settings.schedules = vec![schedule("nightly", "backups")];
     })
@@ -137,8 +143,11 @@ pub async fn scheduled(folder: &Path) -> Fixture {
 /// The state of the copy of each snapshot, newest first.
 async fn copies(fixture: &Fixture) -> Vec<CopyState> {
     let snapshots = fixture.snapshots().await;
-    let copies = snapshots.iter().flat_map(|snapshot| &snapshot.copies);
-    copies.map(|copy| copy.state).collect()
+    snapshots
+        .iter()
+        .flat_map(|snapshot| &snapshot.copies)
+        .map(|copy| copy.state)
+        .collect()
 }
 
 async fn newest(fixture: &Fixture) -> Snapshot {
@@ -199,13 +208,17 @@ async fn preview_names_what_next_run_deletes() {
 async fn earlier_history_is_held_until_it_is_released() {
     let fixture = Fixture::small().await;
     fixture.cluster.write(100);
-    let is_applied =
-        |view: &ClusterView| view.members.iter().all(|it| it.applied_index >= Some(200));
+    let is_applied = |view: &ClusterView| {
+        view.members
+            .iter()
+            .all(|member| member.applied_index >= Some(200))
+    };
     fixture.wait_for_view(is_applied).await;
     let lost = fixture.done(&Action::Snapshot).await.snapshot.unwrap();
     let (directory, _lost) = fixture.stop().await;
-    let fixture = Fixture::again(directory, Cluster::healthy(3, 1)).await;
-    let (snapshots, ada) = (&fixture.control.snapshots, &fixture.ada);
+    let fixture = Fixture::again(directory, SimulatedCluster::healthy(3, 1)).await;
+    let snapshots = &fixture.control.snapshots;
+    let ada = &fixture.ada;
     snapshots.set_limits(SnapshotLimits {
         count: 1,
         ..SnapshotLimits::default()
@@ -213,8 +226,12 @@ async fn earlier_history_is_held_until_it_is_released() {
     fixture.settled().await;
     let files = async || {
         snapshots.take_inventory_for_tests().await;
-        let all = fixture.snapshots().await.into_iter();
-        all.map(|it| (it.here, it.held)).collect::<Vec<_>>()
+        fixture
+            .snapshots()
+            .await
+            .into_iter()
+            .map(|snapshot| (snapshot.here, snapshot.held))
+            .collect::<Vec<_>>()
     };
     let first = fixture.done(&Action::Snapshot).await.outcome.unwrap();
     assert!(first.contains("restored or rebuilt"), "{first}");
@@ -224,21 +241,20 @@ async fn earlier_history_is_held_until_it_is_released() {
     let present = newest(&fixture).await.origin.unwrap().history;
     assert!(
         snapshots
-            .release(ada, (CLUSTER, &present), "old")
+            .release(ada, CLUSTER, &present, "old")
             .await
             .is_err()
     );
     assert_eq!(snapshots.held(ada)[0].history, lost);
-    snapshots
-        .release(ada, (CLUSTER, &lost), "old")
-        .await
-        .unwrap();
+    snapshots.release(ada, CLUSTER, &lost, "old").await.unwrap();
     assert_eq!(
         files().await,
         [(true, false), (false, false), (false, false)]
     );
     let entries = fixture.entries().await;
-    let released = entries.iter().find(|it| it.action == "snapshots_released");
+    let released = entries
+        .iter()
+        .find(|entry| entry.action == "snapshots_released");
     assert_eq!(released.unwrap().sent["history"], lost);
 }
 
@@ -254,8 +270,9 @@ async fn failed_deletion_is_in_audit_log() {
         fixture.done(&Action::Snapshot).await;
     }
     wait::for_some("the failure is recorded", WAIT_LIMIT, async || {
-        let mut entries = fixture.entries().await.into_iter();
-        entries.find(|it| it.action == "snapshot_removed" && it.outcome == Some(Outcome::Failed))
+        fixture.entries().await.into_iter().find(|entry| {
+            entry.action == "snapshot_removed" && entry.outcome == Some(Outcome::Failed)
+        })
     })
     .await;
     assert_eq!(copies(&fixture).await[2], CopyState::Deleting);
@@ -273,7 +290,7 @@ async fn storage_that_is_named_twice_gets_one_copy() {
 }
 
 pub async fn issue(fixture: &Fixture, code: IssueCode) -> Issue {
-    let of = |view: &ClusterView| view.issues.iter().find(|it| it.code == code).cloned();
+    let of = |view: &ClusterView| view.issues.iter().find(|issue| issue.code == code).cloned();
     let view = fixture.wait_for_view(|view| of(view).is_some()).await;
     of(&view).unwrap()
 }
@@ -297,7 +314,7 @@ async fn snapshot_issues_end_after_next_snapshot() {
     fixture
         .wait_for_view(|view| {
             let ended = [IssueCode::SnapshotFails, IssueCode::SnapshotLate];
-            !view.issues.iter().any(|it| ended.contains(&it.code))
+            !view.issues.iter().any(|issue| ended.contains(&issue.code))
         })
         .await;
     // The first snapshot is stored too, as soon as Quorate tries again.
@@ -314,7 +331,7 @@ async fn snapshot_issues_end_after_next_snapshot() {
 #[tokio::test]
 async fn working_schedule_does_not_hide_failing_one() {
     let folder = tempfile::tempdir().unwrap();
-    let fixture = Fixture::with(Cluster::healthy(3, 1), |settings| {
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 1), |settings| {
         let not_mounted = folder.path().join("remote");
         settings.storage = vec![
             storage("local", folder.path()),
@@ -329,8 +346,13 @@ async fn working_schedule_does_not_hide_failing_one() {
     })
     .await;
     assert_eq!(newest(&fixture).await.schedule.as_deref(), Some("often"));
-    let view = fixture.wait_for_view(|view| view.snapshots.stored_in == ["local"]);
-    let codes: Vec<_> = view.await.issues.iter().map(|it| it.code).collect();
+    let codes: Vec<_> = fixture
+        .wait_for_view(|view| view.snapshots.stored_in == ["local"])
+        .await
+        .issues
+        .iter()
+        .map(|issue| issue.code)
+        .collect();
     assert_eq!(codes, [IssueCode::SnapshotLate, IssueCode::SnapshotFails]);
 }
 
@@ -338,7 +360,8 @@ async fn working_schedule_does_not_hide_failing_one() {
 async fn paused_schedule_runs_after_it_is_resumed() {
     let folder = tempfile::tempdir().unwrap();
     let fixture = scheduled(folder.path()).await;
-    let (schedules, ada) = (&fixture.control.schedules, &fixture.ada);
+    let schedules = &fixture.control.schedules;
+    let ada = &fixture.ada;
     let viewer = person("vera", AccessRole::Viewer);
     let denied = schedules.set_paused(&viewer, "nightly", true, "").await;
     assert!(matches!(denied, Err(ControlError::NotAllowed { .. })));
@@ -374,7 +397,10 @@ async fn paused_schedule_runs_after_it_is_resumed() {
     let change = fixture.control.changes.get(ada, &snapshot.change.0).await;
     assert_eq!(change.unwrap().requested_by.name, "Schedule nightly");
     let entries = fixture.entries().await;
-    let actions = entries.iter().filter(|it| it.kind == EntryKind::Access);
-    let actions: Vec<&str> = actions.map(|entry| entry.action.as_str()).collect();
+    let actions: Vec<&str> = entries
+        .iter()
+        .filter(|entry| entry.kind == EntryKind::Access)
+        .map(|entry| entry.action.as_str())
+        .collect();
     assert_eq!(actions, ["schedule_paused", "schedule_resumed"]);
 }

@@ -12,8 +12,8 @@ use quorate_model::{
     AccessRole, Action, AuthMethod, ChangeState, ClusterSelector, Secret, Verb,
     audit::{Entry, EntryKind, Outcome},
 };
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 
 use crate::fixture::{CLUSTER, Fixture, WAIT_LIMIT, person, promote, session_of, settings, source};
 
@@ -240,10 +240,8 @@ async fn step_up_without_session_refers_to_page() {
     let control = &fixture.control;
     control.step_up.set_rules(rules());
     let request = fixture.decided(&fixture.ada, &remove()).await;
-    let (machine, hour) = (
-        control.access.command_line_operator(),
-        Duration::from_secs(3_600),
-    );
+    let machine = control.access.command_line_operator();
+    let hour = Duration::from_secs(3_600);
     let made =
         control
             .accounts
@@ -251,8 +249,9 @@ async fn step_up_without_session_refers_to_page() {
     let (_, secret) = made.await.unwrap();
     let token = control
         .access
-        .operator_by_token(&secret, source("10.0.0.2"));
-    let token = token.await.unwrap();
+        .operator_by_token(&secret, source("10.0.0.2"))
+        .await
+        .unwrap();
     for operator in [&token, &fixture.ada] {
         let answer = control
             .changes
@@ -376,7 +375,7 @@ async fn only_recent_sign_in_counts_as_proof() {
 #[tokio::test]
 async fn approval_requires_step_up_as_well() {
     let directory = tempfile::tempdir().unwrap();
-    let cluster = Cluster::healthy(3, 1);
+    let cluster = SimulatedCluster::healthy(3, 1);
     cluster.status_timeout(Duration::from_millis(1_000));
     let mut settings = settings(directory.path(), &cluster);
     settings.approvals.rules = vec![Rule {

@@ -140,20 +140,23 @@ async fn cluster_administrator_grants_only_own_cluster() {
 #[tokio::test]
 async fn token_list_shows_effective_grants() {
     let fixture = AccountFixture::open().await;
-    let (control, machine) = (&fixture.control, fixture.machine());
+    let control = &fixture.control;
+    let machine = fixture.machine();
     // A second administrator, because the last one cannot be disabled.
     fixture.create_account("root", AccessRole::Admin).await;
     let ada = fixture.create_account("ada", AccessRole::Admin).await;
     let life = Duration::from_secs(3_600);
     let given = everywhere(&[AccessRole::Operator]);
-    let made = control
+    control
         .accounts
-        .create_token(&ada, "adas", given.clone(), life);
-    made.await.unwrap();
-    let made = control
+        .create_token(&ada, "adas", given.clone(), life)
+        .await
+        .unwrap();
+    control
         .accounts
-        .create_token(&machine, "own", given.clone(), life);
-    made.await.unwrap();
+        .create_token(&machine, "own", given.clone(), life)
+        .await
+        .unwrap();
     let of = |name: &'static str| {
         let machine = &machine;
         async move {
@@ -163,8 +166,11 @@ async fn token_list_shows_effective_grants() {
         }
     };
     for (disabled, expected) in [(true, (Vec::new(), true)), (false, (given.clone(), false))] {
-        let turned = control.accounts.disable(&machine, "ada", disabled);
-        turned.await.unwrap();
+        if disabled {
+            control.accounts.disable(&machine, "ada").await.unwrap();
+        } else {
+            control.accounts.enable(&machine, "ada").await.unwrap();
+        }
         assert_eq!(of("adas").await, expected);
         assert_eq!(
             of("own").await,
@@ -177,8 +183,7 @@ async fn token_list_shows_effective_grants() {
         .revoke_token(&machine, "adas")
         .await
         .unwrap();
-    let off = control.accounts.disable(&machine, "ada", true);
-    off.await.unwrap();
+    control.accounts.disable(&machine, "ada").await.unwrap();
     assert_eq!(
         of("adas").await,
         (given, false),

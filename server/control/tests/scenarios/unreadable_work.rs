@@ -2,8 +2,8 @@
 
 use quorate_control::{ControlError, Settings};
 use quorate_model::{AccessRole, IssueCode, PlanState, PolicyState};
-use quorate_simulated::Cluster;
-use quorate_test_support::{stored::Part, wait};
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::{stored::Part, wait};
 
 use crate::{
     fixture::{CLUSTER, Fixture, WAIT_LIMIT, demote, person, settings},
@@ -22,12 +22,13 @@ async fn damaged(fixture: Fixture, statement: &str, configure: impl Fn(&mut Sett
 
 /// The clusters of the audit entries with this action.
 async fn recorded(fixture: &Fixture, action: &str) -> Vec<String> {
-    let entries = fixture
+    let mut clusters: Vec<_> = fixture
         .entries()
         .await
         .into_iter()
-        .filter(|entry| entry.action == action);
-    let mut clusters: Vec<_> = entries.map(|entry| entry.cluster.unwrap().0).collect();
+        .filter(|entry| entry.action == action)
+        .map(|entry| entry.cluster.unwrap().0)
+        .collect();
     clusters.sort();
     clusters
 }
@@ -38,6 +39,7 @@ async fn block_lasts_until_an_administrator_confirms() {
         r#"document = replace(document, '"active"', '"resting"')"#,
         "document = substr(document, 1, 40)",
         "requester = '7'",
+        r#"document = replace(document, '"version":1,', '"version":2,')"#,
     ] {
         let fixture = Fixture::small().await;
         grant(&fixture, &request("n2")).await;
@@ -56,10 +58,8 @@ async fn block_lasts_until_an_administrator_confirms() {
         );
         assert_eq!(recorded(&fixture, "work_unreadable").await, [CLUSTER]);
 
-        let (blocks, olga) = (
-            &fixture.control.blocks,
-            person("olga", AccessRole::Operator),
-        );
+        let blocks = &fixture.control.blocks;
+        let olga = person("olga", AccessRole::Operator);
         blocks
             .unblock(&fixture.ada, CLUSTER, "n2 is back")
             .await
@@ -78,8 +78,8 @@ async fn block_lasts_until_an_administrator_confirms() {
 async fn maintenance_of_a_host_blocks_exactly_its_clusters() {
     // Only the first has a member on the host.
     let others = [
-        ("green", Cluster::healthy(3, 0)),
-        ("red", Cluster::healthy(1, 0)),
+        ("green", SimulatedCluster::healthy(3, 0)),
+        ("red", SimulatedCluster::healthy(1, 0)),
     ];
     let configure = |all: &mut Settings| {
         for (name, cluster) in &others {
@@ -88,14 +88,15 @@ async fn maintenance_of_a_host_blocks_exactly_its_clusters() {
             all.clusters.push(setup);
         }
     };
-    let fixture = Fixture::with(Cluster::healthy(3, 0), configure).await;
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 0), configure).await;
     grant(&fixture, &host_request(None)).await;
     let fixture = damaged(fixture, "UPDATE maintenance SET document = '{'", configure).await;
     assert_eq!(
         recorded(&fixture, "work_unreadable").await,
         [CLUSTER, "green"]
     );
-    let (control, ada) = (&fixture.control, &fixture.ada);
+    let control = &fixture.control;
+    let ada = &fixture.ada;
     control.blocks.unblock(ada, CLUSTER, "").await.unwrap();
     for (name, is_blocked) in [(CLUSTER, false), ("green", true), ("red", false)] {
         let view = control.monitor.view(ada, name).await.unwrap();

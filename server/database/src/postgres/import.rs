@@ -2,7 +2,7 @@
 
 use sqlx::AssertSqlSafe;
 
-use crate::{Connection, Row, Schema, misconfigured, query, query_as};
+use crate::{Connection, Schema, SqlRow, misconfigured, query, query_as};
 
 /// Rows in one statement.
 const PAGE: u32 = 256;
@@ -46,10 +46,11 @@ async fn copy_table(
     target: &mut Connection,
     table: &str,
 ) -> sqlx::Result<u64> {
-    let (mut after, mut copied) = (i64::MIN, 0);
+    let mut after = i64::MIN;
+    let mut copied = 0;
     loop {
         let select = format!("SELECT rowid, * FROM {table} WHERE rowid > ? ORDER BY rowid LIMIT ?");
-        let select = query_as::<Row>(AssertSqlSafe(select))
+        let select = query_as::<SqlRow>(AssertSqlSafe(select))
             .bind(after)
             .bind(PAGE);
         let rows = select.fetch_all(&mut *source).await?;

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 
-use super::{CONNECT_TIMEOUT, dialect, within};
-use crate::{Postgres, query_as};
+use super::CONNECT_TIMEOUT;
+use crate::{Postgres, connection::within, query_as, schema};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts")]
@@ -36,7 +36,7 @@ impl Postgres {
             );
             let (version, can_create_tables, has_fsync): (String, bool, bool) =
                 facts.fetch_one(&mut connection).await?;
-            let has_tables = dialect::is_prepared(&mut connection).await?;
+            let has_tables = schema::has_common_tables(&mut connection).await?;
             connection.close().await?;
             Ok(PostgresFacts {
                 version,
@@ -58,7 +58,7 @@ fn is_exposed(options: &PgConnectOptions) -> bool {
     let is_local = options.get_socket().is_some()
         || host.starts_with('/')
         || host == "localhost"
-        || address.is_ok_and(|it| it.is_loopback());
+        || address.is_ok_and(|address| address.is_loopback());
     !is_local && !matches!(options.get_ssl_mode(), PgSslMode::VerifyFull)
 }
 

@@ -16,16 +16,16 @@ use std::{
 };
 
 use rustix::time::{ClockId, clock_gettime};
-use sqlx::PgConnection;
 use tokio::{
     sync::{Mutex, OwnedMutexGuard, watch},
     time::Instant,
 };
 
-use super::{CONNECT_TIMEOUT, dialect, within};
+use super::CONNECT_TIMEOUT;
 use crate::{
-    Connection, Pool, Postgres, cause, connection::Link, misconfigured, pool::Source, query,
-    query_as, query_scalar,
+    Connection, Postgres, cause,
+    connection::{Link, LockSession, within},
+    misconfigured, query, query_as, query_scalar, schema,
 };
 
 const RENEW_EVERY: Duration = Duration::from_secs(2);
@@ -50,13 +50,6 @@ const RENEW: &str = "UPDATE active_instance SET renewals = renewals + 1 WHERE te
     RETURNING EXISTS (SELECT 1 FROM pg_locks WHERE locktype = 'advisory'
         AND classid = 1903521650 AND objid = 1 AND granted AND pid = pg_backend_pid())";
 
-/// The connection that holds the lock.
-#[derive(Default)]
-pub(crate) struct LockSession {
-    pub(crate) connection: Option<PgConnection>,
-    pub(crate) is_abandoned: bool,
-}
-
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeaseState {
     Held,
@@ -70,12 +63,19 @@ pub enum LeaseState {
     Released,
 }
 
+/// Identifies one renewal of one holder.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Renewal {
+    term: i64,
+    number: i64,
+}
+
 /// A connection that tries to take the lock.
 pub struct Candidate {
     pub connection: Connection,
-    /// The holder's term and number of renewals, and since when they have been that. By this process's clock,
+    /// The holder's last renewal, and when it was first seen. By this process's clock,
     /// because the clocks of machines differ.
-    seen: Option<((i64, i64), Instant)>,
+    seen: Option<(Renewal, Instant)>,
 }
 
 impl From<Connection> for Candidate {
@@ -92,15 +92,15 @@ impl Candidate {
         let read = query_as("SELECT term, renewals FROM active_instance");
         let read = within(CONNECT_TIMEOUT, read.fetch_one(&mut self.connection));
         // Not knowing only makes the wait longer.
-        self.seen = read
-            .await
-            .ok()
-            .map(|found| (found, first_seen(self.seen, found)));
+        self.seen = read.await.ok().map(|(term, number)| {
+            let found = Renewal { term, number };
+            (found, first_seen(self.seen, found))
+        });
     }
 }
 
 /// A time after the start of the renewal `found`.
-fn first_seen(seen: Option<((i64, i64), Instant)>, found: (i64, i64)) -> Instant {
+fn first_seen(seen: Option<(Renewal, Instant)>, found: Renewal) -> Instant {
     let seen = seen.filter(|(known, _)| *known == found);
     seen.map_or_else(Instant::now, |(_, at)| at)
 }
@@ -166,24 +166,25 @@ impl Lease {
     }
 
     /// Returns the last renewal of the predecessor, unless that has stopped in order.
-    async fn begin_term(&self) -> sqlx::Result<Option<(i64, i64)>> {
-        let mut transaction = self.pool().begin().await?;
-        dialect::prepare(&mut transaction).await?;
+    async fn begin_term(&self) -> sqlx::Result<Option<Renewal>> {
+        let mut transaction = self.connection().await.into_transaction().await?;
+        schema::create_common_tables(&mut transaction).await?;
         let before = query_as("DELETE FROM active_instance RETURNING term, renewals, has_stopped");
         let before: Option<(i64, i64, bool)> = before.fetch_optional(&mut *transaction).await?;
         let insert =
             query("INSERT INTO active_instance (term, renewals, has_stopped) VALUES (?, 0, 0)");
         insert.bind(self.0.term).execute(&mut *transaction).await?;
         transaction.commit().await?;
-        Ok(before
-            .and_then(|(term, renewals, has_stopped)| (!has_stopped).then_some((term, renewals))))
+        Ok(before.and_then(|(term, number, has_stopped)| {
+            (!has_stopped).then_some(Renewal { term, number })
+        }))
     }
 
-    pub(crate) fn pool(&self) -> Pool {
-        Pool::new(Source::Lock(self.clone()))
+    pub(crate) async fn connection(&self) -> Connection {
+        Connection::new(Link::Lock(self.session().await))
     }
 
-    pub(crate) async fn session(&self) -> OwnedMutexGuard<LockSession> {
+    async fn session(&self) -> OwnedMutexGuard<LockSession> {
         let _first_in_queue = self.0.queue.lock().await;
         self.session_before_writers().await
     }
@@ -208,7 +209,8 @@ impl Lease {
     /// Waits until the holder has to stop.
     pub async fn ended(&self) {
         let mut state = self.0.state.subscribe();
-        let has_ended = |it: &LeaseState| !matches!(it, LeaseState::Held | LeaseState::Lost(_));
+        let has_ended =
+            |state: &LeaseState| !matches!(state, LeaseState::Held | LeaseState::Lost(_));
         let _sender_outlives_this = state.wait_for(has_ended).await;
     }
 
@@ -230,10 +232,13 @@ impl Lease {
     pub async fn release(&self) {
         self.0.state.send_replace(LeaseState::Released);
         let update = query("UPDATE active_instance SET has_stopped = 1 WHERE term = ?");
-        let pool = self.pool();
         let released = within(RENEW_EVERY, async {
-            update.bind(self.0.term).execute(&pool).await?;
-            let mut connection = pool.acquire().await?;
+            let update = update.bind(self.0.term).statement?;
+            self.connection()
+                .await
+                .run_in_transaction(update, &mut |_| Ok(()))
+                .await?;
+            let mut connection = self.connection().await;
             let unlocked = connection.script("SELECT pg_advisory_unlock_all()").await;
             connection.discard();
             unlocked

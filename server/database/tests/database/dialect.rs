@@ -1,6 +1,7 @@
 //! What statements may use beyond the standard.
 
-use quorate_database::{Json, QueryBuilder, Value, query, query_as, query_scalar};
+use quorate_database::{QueryBuilder, TextList, Value, query, query_as, query_scalar};
+use quorate_test_base::postgres;
 
 use crate::fixture::{Fixture, insert};
 
@@ -12,7 +13,7 @@ async fn placeholders_count_or_have_numbers() {
     assert_eq!(row.await.unwrap(), ("b".to_owned(), 7, "b".to_owned()));
 
     let mut insert = QueryBuilder::new("INSERT INTO things (id, number)");
-    insert.push_rows((1..=12).map(|id| [id, id * 10].map(|it| Value::Integer(Some(it)))));
+    insert.push_rows((1..=12).map(|id| [id, id * 10].map(|number| Value::Integer(Some(number)))));
     assert_eq!(insert.build().execute(&mut connection).await.unwrap(), 12);
     let mut select = QueryBuilder::new("SELECT number FROM things WHERE id IN ");
     select
@@ -36,7 +37,7 @@ async fn json_each_lists_texts_next_to_an_index_hint() {
             "SELECT id FROM things INDEXED BY things_by_name
              WHERE name IN (SELECT value FROM json_each(?)) ORDER BY id",
         );
-        let found = select.bind(Json(names)).fetch_all(&mut connection);
+        let found = select.bind(TextList(&names)).fetch_all(&mut connection);
         assert_eq!(found.await.unwrap(), ids);
     }
 }
@@ -63,4 +64,28 @@ async fn json_extract_reads_bytes_also_next_to_a_nul_character() {
     );
     let row = select.fetch_one(&mut connection).await.unwrap();
     assert_eq!(row, ("ada".to_owned(), None));
+}
+
+#[tokio::test]
+async fn preparing_finds_mistakes_and_runs_nothing() {
+    let (_fixture, mut connection) = Fixture::migrated().await;
+    connection
+        .prepare("INSERT INTO things (id) VALUES (1)")
+        .await
+        .unwrap();
+    insert(&mut connection, 1, "a").await;
+    assert!(
+        connection
+            .prepare("SELECT absent FROM things")
+            .await
+            .is_err()
+    );
+    for only_sqlite in [
+        "INSERT OR REPLACE INTO things (id) VALUES (?)",
+        "SELECT id FROM things WHERE ?",
+        "SELECT SUM(number) FROM things",
+    ] {
+        let is_refused = connection.prepare(only_sqlite).await.is_err();
+        assert_eq!(is_refused, postgres::is_selected(), "{only_sqlite}");
+    }
 }

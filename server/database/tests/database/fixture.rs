@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 use quorate_database::{
     Connection, Guard, Migration, Pool, Postgres, Reserve, Schema, query, query_scalar, sqlite,
 };
-use quorate_test_support::stored::{data_directory, shared_database};
+use quorate_test_base::stored::{data_directory, shared_database};
 use tempfile::TempDir;
 
 pub const SCHEMA: Schema = Schema {

@@ -1,7 +1,7 @@
 //! What only PostgreSQL has.
 
 use quorate_database::Postgres;
-use quorate_test_support::postgres::{PostgresServer, TestDatabase};
+use quorate_test_base::postgres::{PostgresServer, TestDatabase};
 
 mod connecting;
 mod import;

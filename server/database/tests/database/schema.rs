@@ -62,7 +62,7 @@ async fn guards_refuse_only_what_their_condition_names() {
         ("DELETE FROM log", "no removals"),
     ];
     // SQLite has no such statement.
-    if quorate_test_support::postgres::is_selected() {
+    if quorate_test_base::postgres::is_selected() {
         attacks.push(("TRUNCATE log", "no removals"));
     }
     for (attack, message) in attacks {

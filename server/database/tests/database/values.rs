@@ -1,7 +1,7 @@
 //! Values come back as they were bound.
 
-use quorate_database::{Json, Row, query, query_as, query_scalar};
-use quorate_test_support::stored::state_files;
+use quorate_database::{Document, SqlRow, query, query_as, query_scalar};
+use quorate_test_base::stored::state_files;
 
 use crate::fixture::{Fixture, assert_texts_sort_by_bytes, insert, refusal};
 
@@ -50,8 +50,8 @@ async fn nul_character_neither_fails_nor_ends_a_text() {
         assert_eq!(found.fetch_all(&mut connection).await.unwrap(), [id]);
     }
     let update = "UPDATE things SET name = ? WHERE id = 1 RETURNING name";
-    let update = query_scalar::<Json<String>>(update).bind(Json("ada\0min"));
-    let Json(stored) = update.fetch_one(&mut connection).await.unwrap();
+    let update = query_scalar::<String>(update).bind("ada\0min".to_owned().encode().unwrap());
+    let stored = String::decode(update.fetch_one(&mut connection).await.unwrap()).unwrap();
     assert_eq!(stored, "ada\0min");
 }
 
@@ -65,7 +65,7 @@ async fn texts_sort_by_bytes() {
 async fn wrong_type_names_the_column_and_not_the_value() {
     let (_fixture, mut connection) = Fixture::migrated().await;
     insert(&mut connection, 1, "hunter2").await;
-    let row = query_as::<Row>("SELECT * FROM things").fetch_one(&mut connection);
+    let row = query_as::<SqlRow>("SELECT * FROM things").fetch_one(&mut connection);
     let row = row.await.unwrap();
     let error = refusal(row.get::<i64>("name"));
     assert!(
@@ -88,6 +88,29 @@ async fn state_file_is_replaced_and_seen_by_another_process() {
     }
     assert_eq!(second.read("b.json").await.unwrap(), None);
     // Another instance has another directory.
-    let is_shared = quorate_test_support::postgres::is_selected();
+    let is_shared = quorate_test_base::postgres::is_selected();
     assert_eq!(directory.join("a.json").exists(), !is_shared);
+}
+
+impl Document<Fixture> for String {
+    const NAME: &'static str = "note";
+    const VERSION: u32 = 2;
+}
+
+#[test]
+fn documents_need_a_known_version() {
+    assert_eq!(
+        "a".to_owned().encode().unwrap(),
+        r#"{"version":2,"data":"a"}"#
+    );
+    assert_eq!(String::decode(r#"{"version":1,"data":"a"}"#).unwrap(), "a");
+    for damaged in [r#""a""#, r#"{"data":"a"}"#, r#"{"version":2,"data":7}"#] {
+        assert!(String::decode(damaged).is_err(), "{damaged}");
+    }
+    for newer in [r#"{"version":3,"data":"a"}"#, r#"{"version":3,"data":7}"#] {
+        assert_eq!(
+            String::decode(newer).unwrap_err().to_string(),
+            "a newer version of Quorate saved this document (note, version 3). This one reads up to version 2. Upgrade Quorate"
+        );
+    }
 }

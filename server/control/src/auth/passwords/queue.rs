@@ -15,7 +15,7 @@ const RETRY_AFTER: u64 = 2;
 
 /// The client that needs a password hashed.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Caller<'a> {
+pub(crate) struct PasswordCaller<'a> {
     /// Address, known browser or session.
     pub(crate) origin: &'a str,
     /// Number of earlier wrong passwords from there.
@@ -59,13 +59,13 @@ impl HashQueue {
     ///
     /// # Errors
     /// `Throttled`: the queue is full, or this client has too many requests in it.
-    pub(super) async fn take(&self, caller: Caller<'_>) -> Result<HashPermit> {
+    pub(super) async fn take(&self, caller: PasswordCaller<'_>) -> Result<HashPermit> {
         let waiting = self.join(caller)?;
         // The sender is dropped if a client with fewer failures needed the slot.
         waiting.await.map_err(|_| refused())
     }
 
-    fn join(&self, caller: Caller<'_>) -> Result<oneshot::Receiver<HashPermit>> {
+    fn join(&self, caller: PasswordCaller<'_>) -> Result<oneshot::Receiver<HashPermit>> {
         let mut queue = self.queue.lock();
         queue.arrivals += 1;
         let key = (caller.failures, queue.arrivals);
@@ -133,8 +133,8 @@ mod tests {
 
     use super::*;
 
-    fn from(origin: &str, failures: u32) -> Caller<'_> {
-        Caller { origin, failures }
+    fn from(origin: &str, failures: u32) -> PasswordCaller<'_> {
+        PasswordCaller { origin, failures }
     }
 
     /// Both cores are busy.
@@ -162,7 +162,9 @@ mod tests {
     #[tokio::test]
     async fn full_queue_prefers_new_clients_over_guessers() {
         let (queue, hashing) = busy().await;
-        let origins: Vec<String> = (0..PASSWORD_CHECKS.most).map(|it| it.to_string()).collect();
+        let origins: Vec<String> = (0..PASSWORD_CHECKS.most)
+            .map(|number| number.to_string())
+            .collect();
         let mut waiting = Vec::new();
         for origin in &origins {
             let mut one = Box::pin(queue.take(from(origin, 1)));

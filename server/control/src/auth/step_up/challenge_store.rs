@@ -10,7 +10,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-use super::{Evidence, ProtectedAction};
+use super::{ProtectedAction, StepUpEvidence};
 
 /// Lifetime of a challenge: enough time to sign in at a provider.
 const CHALLENGE_LIFETIME: Duration = Duration::from_secs(10 * 60);
@@ -48,7 +48,7 @@ pub(super) struct OpenChallenge {
 struct ValidProof {
     holder: Holder,
     digest: [u8; 32],
-    evidence: Evidence,
+    evidence: StepUpEvidence,
     at: Instant,
 }
 
@@ -160,7 +160,7 @@ impl ChallengeStore {
         id: String,
         holder: Holder,
         digest: [u8; 32],
-        evidence: Evidence,
+        evidence: StepUpEvidence,
         now: Instant,
     ) {
         let mut contents = self.contents.lock();
@@ -183,7 +183,7 @@ impl ChallengeStore {
         holder: &Holder,
         digest: &[u8; 32],
         now: Instant,
-    ) -> Result<Evidence, ProofError> {
+    ) -> Result<StepUpEvidence, ProofError> {
         let proof = self
             .contents
             .lock()
@@ -238,7 +238,7 @@ mod tests {
     fn proved(at: Instant) -> (ChallengeStore, [u8; 32]) {
         let challenges = ChallengeStore::default();
         let digest = protected_action("a").digest();
-        let evidence = Evidence::of(Method::Password);
+        let evidence = StepUpEvidence::of(Method::Password);
         challenges.add_proof("p".to_owned(), holder("ada", "s"), digest, evidence, at);
         (challenges, digest)
     }

@@ -7,7 +7,7 @@ use super::Method;
 
 /// Evidence of a proof, as it is recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Evidence {
+pub(crate) struct StepUpEvidence {
     pub(crate) method: Method,
     /// Identifies the credential at that time: the passkey's ID, or the digest of the password
     /// hash.
@@ -23,7 +23,7 @@ pub(crate) struct Evidence {
     pub(crate) signed: Value,
 }
 
-impl Evidence {
+impl StepUpEvidence {
     pub(crate) fn of(method: Method) -> Self {
         Self {
             method,
@@ -53,11 +53,12 @@ impl Evidence {
 }
 
 /// Adds the evidence of a proof, if one was needed, to the audit entry of the protected action.
-pub(crate) fn add_evidence(draft: &mut Draft, proved: Option<&Evidence>) {
+pub(crate) fn add_evidence(draft: &mut Draft, proved: Option<&StepUpEvidence>) {
     let Some(proved) = proved else {
         return;
     };
-    let (name, fields) = ("step_up", proved.audit_fields());
+    let name = "step_up";
+    let fields = proved.audit_fields();
     match draft.seen.as_object_mut() {
         Some(seen) => drop(seen.insert(name.to_owned(), fields)),
         None => draft.seen = json!({ name: fields }),

@@ -156,7 +156,7 @@ impl ProtectedAction {
                 action,
                 request,
             } => {
-                let place = match &request.group {
+                let target = match &request.group {
                     Some(group) => format!("{cluster}, group {group}"),
                     None => cluster.to_string(),
                 };
@@ -166,7 +166,7 @@ impl ProtectedAction {
                     .or_else(|| address(action).map(str::to_owned))
                     .map(|what| format!(" {what}"))
                     .unwrap_or_default();
-                format!("{}{what} in {place}", verb(action.verb()))
+                format!("{}{what} in {target}", verb(action.verb()))
             }
             Self::Approve { change, .. } => format!("approve change {change}"),
             Self::Plan { cluster, title, .. } => format!("run the plan \"{title}\" in {cluster}"),
@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     fn digest_covers_every_part_of_request() {
-        let it = remove(|_, _, _| {}).digest();
+        let digest = remove(|_, _, _| {}).digest();
         let others = [
             remove(|cluster, _, _| *cluster = "green".into()),
             remove(|_, member, _| *member = "n2".to_owned()),
@@ -273,10 +273,10 @@ mod tests {
             },
         ];
         for other in others {
-            assert_ne!(other.digest(), it, "{other:?}");
+            assert_ne!(other.digest(), digest, "{other:?}");
         }
         let repeated = remove(|_, _, request| request.idempotency_key = Some("k".to_owned()));
-        assert_eq!(repeated.digest(), it);
+        assert_eq!(repeated.digest(), digest);
     }
 
     #[test]

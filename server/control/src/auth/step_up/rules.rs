@@ -76,7 +76,7 @@ impl StepUpRules {
         match protected_action {
             ProtectedAction::Change { action, .. } => self.verbs.contains(&action.verb()),
             ProtectedAction::Plan { verbs, .. } | ProtectedAction::ResumePlan { verbs, .. } => {
-                verbs.iter().any(|it| self.verbs.contains(it))
+                verbs.iter().any(|verb| self.verbs.contains(verb))
             }
             ProtectedAction::Approve { .. } | ProtectedAction::ApprovePlan { .. } => self.approvals,
             ProtectedAction::Download { .. } => self.downloads,

@@ -3,8 +3,14 @@
 use quorate_database::{query, query_as};
 use quorate_model::Timestamp;
 
-use super::links::latest_expiry;
+use super::accounts::latest_expiry;
 use crate::{ControlError, Database, Result};
+
+pub(crate) struct UsedBreakGlassLink {
+    pub(crate) by: String,
+    pub(crate) reason: String,
+    pub(crate) at: Timestamp,
+}
 
 #[derive(Clone)]
 pub(crate) struct BreakGlassTable(pub(crate) Database);
@@ -46,17 +52,21 @@ impl BreakGlassTable {
         .map_err(ControlError::store("using a break-glass link"))
     }
 
-    /// The newest emergency sign-in since `since`: who, why and when.
+    /// The newest emergency sign-in since `since`.
     pub(crate) async fn newest_sign_in(
         &self,
         since: Timestamp,
-    ) -> Result<Option<(String, String, Timestamp)>> {
+    ) -> Result<Option<UsedBreakGlassLink>> {
         let newest = query_as(
             "SELECT made_by, reason, used_at FROM break_glass
              WHERE used_at > ? ORDER BY used_at DESC LIMIT 1",
         )
         .bind(since.unix_ms());
         let found = self.0.row("reading break-glass links", newest).await?;
-        Ok(found.map(|(by, reason, at)| (by, reason, Timestamp::from_unix_ms(at))))
+        Ok(found.map(|(by, reason, at)| UsedBreakGlassLink {
+            by,
+            reason,
+            at: Timestamp::from_unix_ms(at),
+        }))
     }
 }

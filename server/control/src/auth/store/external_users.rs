@@ -14,8 +14,10 @@ pub(crate) struct ExternalUserTable(pub(crate) Database);
 impl ExternalUserTable {
     /// `None` for a user who never signed in.
     pub(crate) async fn groups(&self, person: &str) -> Result<Option<Vec<String>>> {
-        let found = self.groups_and_time("reading the groups of a user", person);
-        Ok(found.await?.map(|(groups, _)| groups))
+        Ok(self
+            .groups_and_time("reading the groups of a user", person)
+            .await?
+            .map(|(groups, _)| groups))
     }
 
     /// Writes only what changed.

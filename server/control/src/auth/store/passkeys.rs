@@ -1,6 +1,6 @@
 //! Rows of passkeys: public keys, owners, and signature counters.
 
-use quorate_database::{FromRow, Row, query, query_as, signed, unsigned};
+use quorate_database::{FromRow, SqlRow, query, query_as, signed, unsigned};
 use quorate_model::Timestamp;
 
 use crate::{
@@ -24,7 +24,7 @@ pub(crate) struct StoredPasskey {
 }
 
 impl FromRow for StoredPasskey {
-    fn from_row(row: &Row) -> sqlx::Result<Self> {
+    fn from_row(row: &SqlRow) -> sqlx::Result<Self> {
         let counter = unsigned(row.get("counter")?);
         Ok(Self {
             id: row.get("id")?,
@@ -80,15 +80,19 @@ impl PasskeyTable {
         self.0.changes_row("adding a passkey", insert).await
     }
 
-    /// False if it does not exist, or with `keep_one` if it is the person's last one.
-    pub(crate) async fn delete(&self, id: &str, keep_one: bool) -> Result<bool> {
+    pub(crate) async fn delete(&self, id: &str) -> Result<()> {
+        let delete = query("DELETE FROM passkeys WHERE id = ?").bind(id);
+        self.0.execute("deleting a passkey", delete).await
+    }
+
+    /// False if it does not exist, or if it is the person's last one.
+    pub(crate) async fn delete_unless_last(&self, id: &str) -> Result<bool> {
         let delete = query(
-            "DELETE FROM passkeys WHERE id = ?1 AND (?2 = 0 OR EXISTS (
+            "DELETE FROM passkeys WHERE id = ?1 AND EXISTS (
                  SELECT 1 FROM passkeys AS other
-                 WHERE other.person = passkeys.person AND other.id <> ?1))",
+                 WHERE other.person = passkeys.person AND other.id <> ?1)",
         )
-        .bind(id)
-        .bind(keep_one);
+        .bind(id);
         self.0.changes_row("deleting a passkey", delete).await
     }
 

@@ -1,6 +1,6 @@
 //! Rows of sessions, keyed by the SHA-256 of their IDs.
 
-use quorate_database::{FromRow, Row, query, query_as};
+use quorate_database::{FromRow, SqlRow, query, query_as};
 use quorate_model::Timestamp;
 
 use crate::{
@@ -16,7 +16,7 @@ pub(crate) struct StoredSession {
 }
 
 impl FromRow for StoredSession {
-    fn from_row(row: &Row) -> sqlx::Result<Self> {
+    fn from_row(row: &SqlRow) -> sqlx::Result<Self> {
         Ok(Self {
             hash: row.get("hash")?,
             record: SessionRecord {
@@ -108,7 +108,7 @@ impl SessionTable {
     pub(crate) async fn list(&self, account: Option<&str>) -> Result<Vec<StoredSession>> {
         let sessions = query_as(
             "SELECT * FROM sessions
-             WHERE account IS NOT NULL AND (?1 IS NULL OR account = ?1)
+             WHERE account IS NOT NULL AND (account = ?1 OR ?1 IS NULL)
              ORDER BY last_seen DESC",
         )
         .bind(account);

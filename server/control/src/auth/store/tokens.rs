@@ -1,6 +1,6 @@
 //! Rows of API tokens, keyed by the SHA-256 of their secrets.
 
-use quorate_database::{FromRow, Row, query, query_as};
+use quorate_database::{FromRow, SqlRow, query, query_as};
 use quorate_model::Timestamp;
 
 use crate::{
@@ -17,7 +17,7 @@ pub(crate) struct StoredToken {
 }
 
 impl FromRow for StoredToken {
-    fn from_row(row: &Row) -> sqlx::Result<Self> {
+    fn from_row(row: &SqlRow) -> sqlx::Result<Self> {
         Ok(Self {
             token: Token {
                 id: row.get("id")?,
@@ -43,7 +43,7 @@ impl TokenTable {
     pub(crate) async fn active(&self, creator: Option<&str>) -> Result<Vec<StoredToken>> {
         let tokens = query_as(
             "SELECT * FROM tokens INDEXED BY one_live_token_per_name
-             WHERE revoked_at IS NULL AND (?1 IS NULL OR creator = ?1) ORDER BY name",
+             WHERE revoked_at IS NULL AND (creator = ?1 OR ?1 IS NULL) ORDER BY name",
         )
         .bind(creator);
         self.0.rows("listing tokens", tokens).await
@@ -56,7 +56,7 @@ impl TokenTable {
         limit: u32,
     ) -> Result<Vec<StoredToken>> {
         let tokens = query_as(
-            "SELECT * FROM tokens WHERE revoked_at IS NOT NULL AND (?1 IS NULL OR creator = ?1)
+            "SELECT * FROM tokens WHERE revoked_at IS NOT NULL AND (creator = ?1 OR ?1 IS NULL)
              ORDER BY revoked_at DESC LIMIT ?2",
         )
         .bind(creator)

@@ -14,7 +14,7 @@ fn key(seed: u8) -> SigningKey {
 
 fn text_of(names: &[&str]) -> String {
     let file = |name: &&str| ((*name).to_owned(), Digest::of(CONTENT));
-    let manifest = Manifest {
+    let manifest = BackupManifest {
         at: Timestamp::default(),
         version: "1".to_owned(),
         files: names.iter().map(file).collect(),
@@ -29,7 +29,7 @@ fn regular() -> Vec<Member> {
 }
 
 fn archive(text: &str, members: &[Member]) -> Vec<u8> {
-    let note = Note::sign(text, &[key(1)]).unwrap();
+    let note = SignedNote::sign(text, &[key(1)]).unwrap();
     let mut all = vec![(MANIFEST, EntryType::Regular, note.as_bytes())];
     all.extend(members.iter().copied());
     let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
@@ -52,7 +52,7 @@ fn refusal(bytes: &[u8], keys: &[VerifierKey]) -> String {
     fs::create_dir(&folder).unwrap();
     let error = unpack(bytes, &folder, keys).err();
     assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 1);
-    error.map(|it| it.to_string()).unwrap_or_default()
+    error.map(|error| error.to_string()).unwrap_or_default()
 }
 
 #[test]

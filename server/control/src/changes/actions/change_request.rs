@@ -4,11 +4,14 @@
 use std::sync::Arc;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{change, change::PreviewBasis, permission::allows, preflight};
+use quorate_domain::{
+    approval::Bound, change, change::PreviewBasis, permission::allows, preflight, text,
+};
 use quorate_model::{
-    Action, AuthMethod, Axis, Change, ChangeId, ChangeState, Check, ClusterName, ClusterView,
-    Level, Permission, ReasonCode, StepRecord, StepState,
-    audit::{EntryKind, Outcome},
+    Action, ApprovalRequirement, Approvals, AuthMethod, Axis, Change, ChangeId, ChangeState, Check,
+    ClusterName, ClusterView, Level, Needed, Permission, Preview, ReasonCode, StepRecord,
+    StepState, StepText,
+    audit::{AuditAction, EntryKind, Outcome},
 };
 use serde_json::{Value, json};
 
@@ -18,23 +21,26 @@ use super::{
 };
 use crate::{
     ChangeParameters, Changes, ControlError, Operator, Result,
-    approvals::idempotency::IdempotencyKey,
-    auth::step_up::{Evidence, ProofId, ProtectedAction, add_evidence},
+    approvals::{Requester, Subject, idempotency::IdempotencyKey, waiting_for},
+    auth::step_up::{ProofId, ProtectedAction, StepUpEvidence, add_evidence},
     base::{detached, new_id},
     changes::{
-        jobs::{self, audited_state, snapshot_running},
-        store::SlotResult,
+        pending::preview_basis,
+        running,
+        running::{audited_state, delete_unsent, snapshot_running},
+        store::{ApprovalRequest, SlotResult},
     },
     monitor::{ClusterMonitor, POLL_WAIT, member_names},
+    secrets, wording,
 };
 
 /// A change request while it is checked.
 pub(super) struct ChangeRequest {
-    pub(super) changes: Changes,
-    pub(super) operator: Operator,
-    pub(super) cluster: ClusterName,
-    pub(super) action: Action,
-    pub(super) request: ChangeParameters,
+    changes: Changes,
+    operator: Operator,
+    cluster: ClusterName,
+    action: Action,
+    request: ChangeParameters,
     pub(super) proof: Option<ProofId>,
     pub(super) mandate: Option<Mandate>,
 }
@@ -43,7 +49,8 @@ impl ChangeRequest {
     pub(super) fn new(
         changes: &Changes,
         operator: &Operator,
-        (cluster, action): (&ClusterName, &Action),
+        cluster: &ClusterName,
+        action: &Action,
         request: ChangeParameters,
     ) -> Self {
         Self {
@@ -61,8 +68,11 @@ impl ChangeRequest {
         detached("deciding on a change", self.submit()).await
     }
 
-    pub(super) fn permission(&self) -> Permission {
-        Permission::of_change(&self.action, self.mandate.as_ref().map(|it| &it.part_of))
+    fn permission(&self) -> Permission {
+        Permission::of_change(
+            &self.action,
+            self.mandate.as_ref().map(|mandate| &mandate.part_of),
+        )
     }
 
     async fn submit(mut self) -> Result<Change> {
@@ -93,7 +103,7 @@ impl ChangeRequest {
     }
 
     /// Checks the step-up proof, if this action requires one.
-    async fn check_proof(&self) -> Result<Option<Evidence>> {
+    async fn check_proof(&self) -> Result<Option<StepUpEvidence>> {
         if self.mandate.is_some() {
             return Ok(None);
         }
@@ -117,7 +127,10 @@ impl ChangeRequest {
             .visible(&self.operator, self.cluster.as_str())
             .ok();
         let scope = found.as_ref().map(|monitor| monitor.scope());
-        let tags = scope.as_ref().map(|it| it.get().1).unwrap_or_default();
+        let tags = scope
+            .as_ref()
+            .map(|scope| scope.get().1)
+            .unwrap_or_default();
         if !allows(
             &self.operator.grants,
             permission,
@@ -133,10 +146,11 @@ impl ChangeRequest {
         validate_action(&self.action)?;
         validate_request(&self.request)?;
         found.ok_or_else(|| ControlError::not_found("cluster", self.cluster.as_str()))?;
-        let (cluster, group) = (self.cluster.as_str(), self.request.group.as_deref());
+        let cluster = self.cluster.as_str();
+        let group = self.request.group.as_deref();
         let monitors = &self.changes.monitor;
         let monitor = monitors
-            .target_of(&self.operator, (cluster, group), &self.action)
+            .target_of(&self.operator, cluster, group, &self.action)
             .await?;
         // A missing storage must not stop a recovery at the snapshot that it saves.
         if self.request.storage.is_some() || matches!(self.action, Action::Snapshot) {
@@ -213,8 +227,8 @@ impl ChangeRequest {
         self.changes.core.refused(draft).await;
     }
 
-    pub(super) fn draft(&self, kind: EntryKind, text: String) -> Draft {
-        let mut draft = Draft::by(&self.operator, kind, self.action.verb().as_str(), text);
+    fn draft(&self, kind: EntryKind, text: String) -> Draft {
+        let mut draft = Draft::by(&self.operator, kind, self.action.verb(), text);
         self.request.add_to(&mut draft, &self.cluster, &self.action);
         draft
     }
@@ -225,7 +239,7 @@ impl ChangeRequest {
         monitor: &Arc<ClusterMonitor>,
         view: &ClusterView,
         key: Option<&IdempotencyKey>,
-        proved: Option<Evidence>,
+        proved: Option<StepUpEvidence>,
     ) -> Result<Change> {
         // The configuration approves the runs of its schedules.
         let is_scheduled = self.operator.actor.means == AuthMethod::Console;
@@ -248,7 +262,7 @@ impl ChangeRequest {
         draft.approvals = change
             .approvals
             .iter()
-            .flat_map(|it| it.given.clone())
+            .flat_map(|approvals| approvals.given.clone())
             .collect();
         draft.seen = audited_state(view, &change.checks);
         if let (Some(seen), Some(part_of)) = (draft.seen.as_object_mut(), &change.part_of) {
@@ -259,14 +273,14 @@ impl ChangeRequest {
         let intent = match self.changes.core.log.begin(draft).await {
             Ok(intent) => intent,
             Err(error) => {
-                jobs::delete_unsent(&self.changes, &change.id).await;
+                running::delete_unsent(&self.changes, &change.id).await;
                 return Err(error.into());
             }
         };
         change.intent_seq = Some(intent.seq());
         change.state = ChangeState::Running;
         let operator = self.operator.clone();
-        jobs::start(&self.changes, monitor, change.clone(), operator, intent).await;
+        running::start(&self.changes, monitor, change.clone(), operator, intent).await;
         Ok(change)
     }
 
@@ -299,7 +313,7 @@ impl ChangeRequest {
         }
     }
 
-    pub(super) fn change(&self, view: &ClusterView) -> Change {
+    fn change(&self, view: &ClusterView) -> Change {
         let preview = change::preview(view, &self.action);
         let suffix = format!(" in {}", self.cluster);
         let steps = preview.steps.into_iter().map(|step| StepRecord {
@@ -313,7 +327,7 @@ impl ChangeRequest {
         let title = title.unwrap_or(&preview.title);
         Change {
             id: ChangeId(new_id()),
-            part_of: self.mandate.as_ref().map(|it| it.part_of.clone()),
+            part_of: self.mandate.as_ref().map(|mandate| mandate.part_of.clone()),
             is_unsent: false,
             cluster: self.cluster.clone(),
             group: self.request.group.clone(),
@@ -341,7 +355,10 @@ impl ChangeRequest {
             outcome_seq: None,
             snapshot: None,
             storage: self.storage(view),
-            approvals: self.mandate.as_ref().and_then(|it| it.approvals.clone()),
+            approvals: self
+                .mandate
+                .as_ref()
+                .and_then(|mandate| mandate.approvals.clone()),
         }
     }
 }
@@ -353,4 +370,161 @@ fn check_refusals(checks: &[Check]) -> Result<()> {
     Err(ControlError::Refused {
         checks: checks.to_vec(),
     })
+}
+
+impl ChangeRequest {
+    /// Other requests ran first, and there is no limit on how long they take.
+    async fn check_access_again(&self, monitor: &ClusterMonitor) -> Result<()> {
+        let verb = self.action.verb();
+        let Some(grants) = self.changes.access.current_grants(&self.operator).await? else {
+            let verb = verb.as_str();
+            let text = format!("{verb} was not allowed: the user is no longer signed in.");
+            self.changes
+                .core
+                .refused(self.refusal(Some(&self.cluster), text))
+                .await;
+            return Err(ControlError::NotSignedIn);
+        };
+        let permission = self.permission();
+        if allows(&grants, permission, Some(monitor.scope().get())) {
+            return Ok(());
+        }
+        Err(self.not_allowed(permission, Some(monitor.name())).await)
+    }
+
+    async fn not_allowed(
+        &self,
+        permission: Permission,
+        cluster: Option<&ClusterName>,
+    ) -> ControlError {
+        let needs = wording::roles(permission);
+        let verb = self.action.verb().into();
+        let text = wording::not_allowed(verb, cluster, &needs);
+        self.changes.core.refused(self.refusal(cluster, text)).await;
+        ControlError::NotAllowed { needs }
+    }
+
+    /// Includes the fields of the request, as far as they are valid.
+    fn refusal(&self, cluster: Option<&ClusterName>, text: String) -> Draft {
+        let mut draft = Draft::refusal(&self.operator, self.action.verb(), text);
+        draft.cluster = cluster.cloned();
+        draft.group.clone_from(&self.request.group);
+        if validate_action(&self.action).is_ok() {
+            draft.member = self.action.member().cloned();
+        }
+        if validate_request(&self.request).is_ok() {
+            draft.reason = Some(self.request.reason.clone());
+            draft.ticket.clone_from(&self.request.ticket);
+        }
+        draft
+    }
+}
+
+impl ChangeRequest {
+    /// Writes the row, then the audit entry. A row without the number of that entry has never waited.
+    async fn await_approval(
+        &self,
+        view: &ClusterView,
+        key: Option<&IdempotencyKey>,
+        requirement: ApprovalRequirement,
+        proved: Option<StepUpEvidence>,
+    ) -> Result<Change> {
+        let changes = &self.changes;
+        let saved = ApprovalRequest {
+            requester: Requester::of(&changes.access, &self.operator).await?,
+            request: self.request.clone(),
+            basis: preview_basis(view, &self.action),
+        };
+        changes
+            .approvals
+            .require_room(&self.cluster, &saved.requester)
+            .await?;
+        let mut change = self.change(view);
+        let bound = Bound {
+            change: &change.id.0,
+            cluster: &change.cluster,
+            group: change.group.as_deref(),
+            action: &change.action,
+            issuer: &self.operator.actor.issuer,
+            subject: &self.operator.actor.subject,
+            reason: &change.reason,
+            ticket: change.ticket.as_deref(),
+            basis: &saved.basis,
+            needed: requirement.approvals,
+        };
+        let digest = secrets::digest(&bound.canonical());
+        let mut approvals = Approvals::requested(requirement, digest, change.created_at);
+        change.state = ChangeState::AwaitingApproval;
+        change.waiting_for = Some(waiting_for(&approvals));
+        change.approvals = Some(approvals.clone());
+        let StepText { lead, rest } = approval_step(requirement.approvals);
+        let first = StepRecord {
+            lead,
+            rest,
+            state: StepState::Running,
+            started_at: Some(change.created_at),
+            ended_at: None,
+        };
+        change.steps.insert(0, first);
+        if let SlotResult::Busy = changes.change_table.insert(&change, key).await? {
+            // It has a slot of its own, so only the key can be in use.
+            return Err(ControlError::KeyReused);
+        }
+        let text = format!("{}: approval requested.", change.title);
+        let mut draft = self.draft(EntryKind::Console, text);
+        draft.action = AuditAction::ApprovalRequested.into();
+        draft.change = Some(change.id.clone());
+        draft.seen = audited_state(view, &change.checks);
+        draft.sent = Subject::Change(&change).audit_fields();
+        add_evidence(&mut draft, proved.as_ref());
+        let recorded = async {
+            changes
+                .approvals
+                .record_request(&mut approvals, draft)
+                .await?;
+            change.approvals = Some(approvals);
+            changes
+                .change_table
+                .save_approval_request(&change, &saved)
+                .await
+        }
+        .await;
+        if let Err(error) = recorded {
+            delete_unsent(changes, &change.id).await;
+            return Err(error);
+        }
+        changes.show(&change);
+        Ok(change)
+    }
+}
+
+pub(super) fn add_approvals_to_preview(preview: &mut Preview, needed: Needed) {
+    let approvers = if needed.from.is_empty() {
+        "Currently nobody else has the role approver here".to_owned()
+    } else {
+        format!("Possible approvers: {}", needed.from.join(", "))
+    };
+    preview.steps.insert(0, approval_step(needed.needed));
+    preview.notes.push(format!(
+        "{} with the role {} must approve this within {} before it starts. {approvers}.",
+        other_people(needed.needed),
+        wording::roles(Permission::Approve),
+        text::duration(needed.expires_after_ms),
+    ));
+    preview.approvals = Some(needed);
+}
+
+fn approval_step(needed: u32) -> StepText {
+    let have = if needed == 1 { "has" } else { "have" };
+    StepText {
+        lead: "Wait".to_owned(),
+        rest: format!("until {} {have} approved it", other_people(needed)),
+    }
+}
+
+fn other_people(count: u32) -> String {
+    match count {
+        1 => "1 other person".to_owned(),
+        count => format!("{count} other people"),
+    }
 }

@@ -13,7 +13,7 @@ const NAME_LONGEST: usize = 256;
 pub(super) fn validate_action(action: &Action) -> Result<()> {
     action
         .member()
-        .map_or(Ok(()), |it| validate_name(it.as_str()))?;
+        .map_or(Ok(()), |member| validate_name(member.as_str()))?;
     match action {
         Action::AddLearner { address, .. } => validate_address(address),
         _ => Ok(()),
@@ -56,7 +56,7 @@ pub(crate) fn validate_reason(reason: &mut String, ticket: &mut Option<String>) 
     *ticket = ticket
         .as_deref()
         .map(str::trim)
-        .filter(|it| !it.is_empty())
+        .filter(|ticket| !ticket.is_empty())
         .map(str::to_owned);
     Ok(escape::readable(
         "ticket",

@@ -8,7 +8,7 @@ use crate::{Control, Settings};
 const DAY_MS: u64 = 24 * 3_600_000;
 
 async fn console() -> (tempfile::TempDir, Control, DeletionPermit) {
-    let directory = quorate_test_support::stored::data_directory();
+    let directory = quorate_test_base::stored::data_directory();
     let settings = Settings::offline(directory.path().to_owned());
     let control = Control::start(settings).await.unwrap();
     control.monitor.events.flush(Duration::from_secs(120)).await;
@@ -19,7 +19,8 @@ async fn console() -> (tempfile::TempDir, Control, DeletionPermit) {
 #[tokio::test]
 async fn events_are_deleted_by_age_and_count() {
     let (_directory, control, permit) = console().await;
-    let (table, name) = (&control.monitor.events.table, ClusterName::from("a"));
+    let table = &control.monitor.events.table;
+    let name = ClusterName::from("a");
     let event = |(id, days): (u64, u64)| Event {
         id,
         at: permit.now().minus_ms(days * DAY_MS),
@@ -33,13 +34,18 @@ async fn events_are_deleted_by_age_and_count() {
     assert_eq!(table.newest(&name, 9).await.unwrap().len(), 3);
     table.delete_old(&permit, 2).await.unwrap();
     let kept = table.newest(&name, 9).await.unwrap();
-    assert_eq!(kept.iter().map(|it| it.id).collect::<Vec<_>>(), [104, 103]);
+    assert_eq!(
+        kept.iter().map(|event| event.id).collect::<Vec<_>>(),
+        [104, 103]
+    );
 
     table.prune(&name, 1).await.unwrap();
     let all = ActivityQuery::default();
-    let kept = table.matching(std::slice::from_ref(&name), &all, 9);
-    let kept = kept.await.unwrap();
-    assert_eq!(kept.iter().map(|it| it.id).collect::<Vec<_>>(), [104]);
+    let kept = table
+        .matching(std::slice::from_ref(&name), &all, 9)
+        .await
+        .unwrap();
+    assert_eq!(kept.iter().map(|event| event.id).collect::<Vec<_>>(), [104]);
 
     table.insert(&[event((105, 31))]).await.unwrap();
     control.monitor.delete_old_activity(&permit).await.unwrap();
@@ -50,7 +56,8 @@ async fn events_are_deleted_by_age_and_count() {
 async fn old_state_stays_while_it_lasts() {
     use LaneState::{Healthy, Maintenance, NoQuorum, NotWatched};
     let (_directory, control, permit) = console().await;
-    let (states, now) = (&control.monitor.states, permit.now());
+    let states = &control.monitor.states;
+    let now = permit.now();
     let names = ["kept", "removed"].map(ClusterName::from);
     let samples = [
         (0, 50, NoQuorum),
@@ -60,7 +67,8 @@ async fn old_state_stays_while_it_lasts() {
         (1, 40, NotWatched),
     ];
     for (cluster, days, state) in samples {
-        let (at, tolerates) = (now.minus_ms(days * DAY_MS), None);
+        let at = now.minus_ms(days * DAY_MS);
+        let tolerates = None;
         states.record(
             &names[cluster],
             StateSample {
@@ -71,7 +79,10 @@ async fn old_state_stays_while_it_lasts() {
             Duration::from_millis(50 * DAY_MS),
         );
     }
-    states.save((now, false), true).await.unwrap();
+    states
+        .save(Heartbeat::running(now), SaveWhen::Always)
+        .await
+        .unwrap();
     let saved = async || {
         let all = states
             .between(&names, Timestamp::default(), now)
@@ -79,7 +90,7 @@ async fn old_state_stays_while_it_lasts() {
             .unwrap();
         all.values()
             .flatten()
-            .map(|it| it.state)
+            .map(|sample| sample.state)
             .collect::<Vec<_>>()
     };
     assert_eq!(saved().await.len(), 5);
@@ -92,8 +103,10 @@ async fn old_state_stays_while_it_lasts() {
 /// Takes polls that are 15 s apart at most, as (second, state); `None` has failed. Returns the saved rows.
 async fn saved_after(polls: &[(u64, Option<LaneState>)]) -> Vec<(u64, LaneState)> {
     let (_directory, control, permit) = console().await;
-    let (states, now) = (&control.monitor.states, permit.now());
-    let (names, start) = ([ClusterName::from("a")], now.minus_ms(DAY_MS));
+    let states = &control.monitor.states;
+    let now = permit.now();
+    let names = [ClusterName::from("a")];
+    let start = now.minus_ms(DAY_MS);
     for &(second, state) in polls {
         let at = start.plus_ms(second * 1_000);
         if let Some(state) = state {
@@ -105,11 +118,14 @@ async fn saved_after(polls: &[(u64, Option<LaneState>)]) -> Vec<(u64, LaneState)
         } else {
             states.record_failure(&names[0], at);
         }
-        states.save((now, false), false).await.unwrap();
+        states
+            .save(Heartbeat::running(now), SaveWhen::Changed)
+            .await
+            .unwrap();
     }
     let saved = states.between(&names, start, now).await.unwrap();
     let rows = saved.values().flatten();
-    rows.map(|it| (it.at.since(start) / 1_000, it.state))
+    rows.map(|sample| (sample.at.since(start) / 1_000, sample.state))
         .collect()
 }
 
@@ -142,7 +158,7 @@ async fn overdue_and_failed_polls_leave_gaps() {
 async fn own_issues_with_one_code_end_separately() {
     let (_directory, control, permit) = console().await;
     let failing = ["chat", "pager"].map(|name| {
-        let issue = LogIssue {
+        let issue = ConsoleIssue {
             code: IssueCode::AuditCopyFails,
             severity: Severity::Warning,
             text: name.to_owned(),

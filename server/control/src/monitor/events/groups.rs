@@ -5,10 +5,10 @@
 
 use std::collections::VecDeque;
 
-use quorate_model::{ClusterName, Event, EventContext, EventKind, MemberId, Term, Timestamp};
+use quorate_model::{ClusterName, Event, EventContext, EventKind, Timestamp};
 
 use super::{EventLog, IN_MEMORY};
-use crate::Result;
+use crate::{Result, monitor::poll_summary::LeaderAndTerm};
 
 /// Events in one transaction.
 const BATCH: usize = 256;
@@ -16,9 +16,6 @@ const BATCH: usize = 256;
 const QUEUE_LIMIT: u64 = 4_096;
 /// How long a timeline that is opened waits for queued events.
 const FLUSH_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
-
-/// The leader and its term; `None` if there is no leader.
-pub(crate) type LeaderAndTerm = Option<(MemberId, Option<Term>)>;
 
 impl EventLog {
     /// How many events of groups that nobody views may be added now.
@@ -94,6 +91,8 @@ impl EventLog {
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests {
+    use quorate_model::{MemberId, Term};
+
     use super::*;
     use crate::{
         base::database::Database,
@@ -104,7 +103,7 @@ mod tests {
     };
 
     async fn log() -> (tempfile::TempDir, EventTable, EventLog, StoreQueue) {
-        let folder = quorate_test_support::stored::data_directory();
+        let folder = quorate_test_base::stored::data_directory();
         let events = EventTable(Database::open(folder.path(), None).await.unwrap());
         let program = ClusterName::from("many");
         let (log, waiting) = EventLog::load(events.clone(), std::iter::once(&program))
@@ -129,7 +128,7 @@ mod tests {
             if let StoreMessage::Add(events) = order {
                 log.table.insert(&events).await.unwrap();
                 batches.push(events.len());
-                log.count_written(u64::try_from(events.len()).unwrap(), true);
+                log.count_written(u64::try_from(events.len()).unwrap());
             }
         }
         batches
@@ -170,7 +169,8 @@ mod tests {
     #[tokio::test]
     async fn event_after_removal_does_not_hide_earlier_ones() {
         let (_folder, _stored, log, mut waiting) = log().await;
-        let (name, (_, at, what)) = (ClusterName::from("many"), agreed(0));
+        let name = ClusterName::from("many");
+        let (_, at, what) = agreed(0);
         log.add(&name, at, vec![what.clone()]);
         log.close(&name);
         log.add(&name, at, vec![what]);
@@ -179,7 +179,10 @@ mod tests {
         drop(waiting);
         log.open(&name).await.unwrap();
         let events = log.newest(&[name], 9).await.unwrap();
-        assert_eq!(events.iter().map(|it| it.id).collect::<Vec<_>>(), [2, 1]);
+        assert_eq!(
+            events.iter().map(|event| event.id).collect::<Vec<_>>(),
+            [2, 1]
+        );
     }
 
     #[tokio::test]

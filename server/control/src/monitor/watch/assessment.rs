@@ -5,14 +5,14 @@ use std::{collections::BTreeSet, sync::PoisonError};
 
 use quorate_domain::{activity::sample_of, health::remember, view::render};
 use quorate_model::{
-    ClusterView, EventKind, LaneState, LeaderStatus, MemberView, Membership, Note, Observation,
-    ResponseStatus, Timestamp,
+    ClusterView, EventKind, LaneState, LeaderStatus, MemberId, MemberView, Membership, Note,
+    Observation, ResponseStatus, Timestamp,
 };
 
-use super::{ClusterMonitor, PollResult, PollSummary};
+use super::{ClusterMonitor, PollResult, group_monitors::record_bulk_events};
 use crate::{
     Monitor,
-    monitor::{cluster_metrics, groups},
+    monitor::{cluster_metrics, poll_summary::PollSummary},
     wording,
 };
 
@@ -31,7 +31,7 @@ pub(super) fn apply_observation(
     observation: Observation,
     now: Timestamp,
 ) -> PollResult {
-    let has_noted_problem = observation.notes.iter().any(is_problem);
+    let has_noted_issue = observation.notes.iter().any(is_issue);
     let is_missing = |note: &Note| matches!(note, Note::MissingPermission { .. });
     let lacks_permission = observation.notes.iter().any(is_missing);
     let Assessment {
@@ -43,17 +43,28 @@ pub(super) fn apply_observation(
         cluster_metrics::update(&view);
         cluster_metrics::update_restore_tests(&view, &monitor.state.read().memory.restore_tests);
     }
-    let (mut sample, next_within) = (sample_of(&view, now), monitor.intervals().longest());
+    let mut sample = sample_of(&view, now);
+    let next_within = monitor.intervals().longest();
     // The lane and the events must agree on how long the quorum was lost.
-    let lacks_quorum = |it: &PollSummary| it.still_lacks_quorum(view.verdict);
+    let lacks_quorum = |summary: &PollSummary| summary.still_lacks_quorum(view.verdict);
     if monitor.summary.lock().as_ref().is_some_and(lacks_quorum) {
         sample.state = LaneState::NoQuorum;
     }
-    let history = service.states.record(&monitor.key(), sample, next_within);
-    monitor.state.write().memory.tolerance_history = history;
+    let tolerance = service.states.record(&monitor.key(), sample, next_within);
+    monitor.state.write().memory.tolerance_history = tolerance;
     report_changes(service, monitor, &view, membership, has_new_addresses, now);
-    groups::record_bulk_events(service, monitor, now);
-    result_of(&view, has_noted_problem, lacks_permission)
+    record_bulk_events(service, monitor, now);
+    let answering = answering_members(&view);
+    let is_led = view.leader.status == LeaderStatus::Agreed;
+    let are_all_there =
+        answering.len() == view.members.len() && view.quorum.participating == view.quorum.voters;
+    PollResult {
+        verdict: view.verdict,
+        leader: view.leader.member,
+        has_issue: has_noted_issue || !is_led || !are_all_there,
+        lacks_permission,
+        answering,
+    }
 }
 
 /// Updates the cluster's state from a poll. `quorate check` uses this too, so it needs no services.
@@ -62,12 +73,12 @@ pub(super) fn assess(
     mut observation: Observation,
     now: Timestamp,
 ) -> Assessment {
-    let fleet = monitor.client.groups();
-    let has_new_addresses = match &fleet {
+    let groups = monitor.client.groups();
+    let has_new_addresses = match &groups {
         None => monitor.known_addresses.learn(&observation, now),
-        Some(fleet) => {
-            let fleet = fleet.read().unwrap_or_else(PoisonError::into_inner);
-            monitor.known_addresses.learn_hosts(&fleet, now)
+        Some(groups) => {
+            let groups = groups.read().unwrap_or_else(PoisonError::into_inner);
+            monitor.known_addresses.learn_hosts(&groups, now)
         }
     };
     if let Some(last) = monitor.membership() {
@@ -83,9 +94,9 @@ pub(super) fn assess(
             None
         }
     };
-    if let Some(fleet) = &fleet {
-        let mut fleet = fleet.write().unwrap_or_else(PoisonError::into_inner);
-        fleet.set_lag_warning(monitor.registration().thresholds.lag_warn);
+    if let Some(groups) = &groups {
+        let mut groups = groups.write().unwrap_or_else(PoisonError::into_inner);
+        groups.set_lag_warning(monitor.registration().thresholds.lag_warn);
     }
     let view = {
         let mut state = monitor.state.write();
@@ -97,8 +108,8 @@ pub(super) fn assess(
             &state.work,
             now,
         );
-        let history = &mut state.memory.history;
-        history.cluster_id = monitor.client.cluster_id().or(history.cluster_id.take());
+        let lineage = &mut state.memory.lineage;
+        lineage.cluster_id = monitor.client.cluster_id().or(lineage.cluster_id.take());
         state.observation = Some(observation);
         render(&state, now)
     };
@@ -113,20 +124,26 @@ pub(super) fn assess(
 /// zone of a silent member also replaces that from discovery, which must yield to the backend's.
 fn keep_zones(observation: &mut Observation, last: &Membership) {
     let nodes = &observation.nodes;
-    let mut statuses = nodes.iter().filter_map(|it| it.says.as_ref());
-    let has_leader = statuses.any(|it| it.claims_leadership);
+    let has_leader = nodes
+        .iter()
+        .filter_map(|node| node.says.as_ref())
+        .any(|status| status.claims_leadership);
     let memberships = observation.membership.iter_mut();
-    for member in memberships.flat_map(|it| &mut it.members) {
-        let has_answered = nodes.iter().any(|it| it.id == member.id && it.answered());
+    for member in memberships.flat_map(|membership| &mut membership.members) {
+        let has_answered = nodes
+            .iter()
+            .any(|node| node.id == member.id && node.answered());
         let is_current = has_answered && (has_leader || member.zone.is_some());
-        let known = last.member(&member.id).and_then(|it| it.zone.as_ref());
+        let known = last
+            .member(&member.id)
+            .and_then(|known| known.zone.as_ref());
         if let Some(zone) = known.filter(|_| !is_current) {
             member.zone = Some(zone.clone());
         }
     }
 }
 
-fn result_of(view: &ClusterView, has_noted_problem: bool, lacks_permission: bool) -> PollResult {
+fn answering_members(view: &ClusterView) -> BTreeSet<MemberId> {
     let answers = |member: &&MemberView| {
         let serves = |status| {
             use ResponseStatus::{Forwards, Ok, OtherNode};
@@ -134,23 +151,16 @@ fn result_of(view: &ClusterView, has_noted_problem: bool, lacks_permission: bool
         };
         member.answering && member.response.is_none_or(serves)
     };
-    let answering = view.members.iter().filter(answers);
-    let answering: BTreeSet<_> = answering.map(|member| member.id.clone()).collect();
-    let is_led = view.leader.status == LeaderStatus::Agreed;
-    let are_all_there =
-        answering.len() == view.members.len() && view.quorum.participating == view.quorum.voters;
-    PollResult {
-        verdict: view.verdict,
-        leader: view.leader.member.clone(),
-        has_problem: has_noted_problem || !is_led || !are_all_there,
-        lacks_permission,
-        answering,
-    }
+    view.members
+        .iter()
+        .filter(answers)
+        .map(|member| member.id.clone())
+        .collect()
 }
 
 /// Whether the end of what the driver noted may show only in a complete poll. The other notes are facts
 /// that rarely change.
-const fn is_problem(note: &Note) -> bool {
+const fn is_issue(note: &Note) -> bool {
     !matches!(
         note,
         Note::PlainHttp { .. }

@@ -32,7 +32,7 @@ impl ClusterMonitor {
     pub(crate) fn claim_effect(&self, action: &Action) -> Arc<Action> {
         let claim = Arc::new(action.clone());
         let mut requested = self.outside_changes.requested.lock();
-        requested.retain(|it| it.strong_count() > 0);
+        requested.retain(|claim| claim.strong_count() > 0);
         requested.push(Arc::downgrade(&claim));
         claim
     }
@@ -41,11 +41,14 @@ impl ClusterMonitor {
     pub(super) fn record_outside_change(&self, before: &Membership, after: &Membership) -> bool {
         let requested: Vec<Action> = {
             let requested = self.outside_changes.requested.lock();
-            let claims = requested.iter().filter_map(Weak::upgrade);
-            claims.map(Arc::unwrap_or_clone).collect()
+            requested
+                .iter()
+                .filter_map(Weak::upgrade)
+                .map(Arc::unwrap_or_clone)
+                .collect()
         };
         let kind = self.registration().kind;
-        let is_outside = outside_change::has_occurred(kind, (before, after), &requested);
+        let is_outside = outside_change::has_occurred(kind, before, after, &requested);
         if is_outside {
             *self.outside_changes.last_seen.lock() = Some(Instant::now());
         }
@@ -63,10 +66,17 @@ impl ClusterMonitor {
         &self,
         identities: &Identities,
         observation: &Observation,
-        times: (Timestamp, Timestamp),
+        began_at: Timestamp,
+        ended_at: Timestamp,
     ) {
         let cluster_id = self.client.cluster_id();
-        let identity = ClusterIdentity::of(&self.state.read(), observation, cluster_id, times);
+        let identity = ClusterIdentity::of(
+            &self.state.read(),
+            observation,
+            cluster_id,
+            began_at,
+            ended_at,
+        );
         let Some(identity) = identity else {
             return;
         };

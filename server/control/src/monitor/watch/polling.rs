@@ -3,18 +3,29 @@
 use std::{panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 use futures::FutureExt as _;
-use quorate_drivers::Depth;
-use quorate_model::{Answer, ClusterView, Note, Observation, ResponseStatus, Timestamp};
-use tokio::{sync::watch, time::Instant};
+use quorate_driver_api::{Depth, PollContext};
+use quorate_model::{
+    Answer, ClusterView, Membership, Note, Observation, ResponseStatus, Timestamp,
+};
+use tokio::{
+    sync::{Semaphore, SemaphorePermit, watch},
+    time::Instant,
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{
     ClusterMonitor, Demand, POLL_TIMEOUT,
     assessment::{apply_observation, assess},
-    poll_slots::PollSlot,
-    saved_state, traffic,
+    traffic,
 };
-use crate::Monitor;
+use crate::{
+    Monitor,
+    monitor::{
+        known_addresses::SavedAddresses,
+        poll_summary::PollSummary,
+        store::{ClusterTable, SavedClusterState},
+    },
+};
 
 /// How much longer than its timeout a poll may take before it is abandoned.
 const POLL_GRACE: Duration = Duration::from_millis(300);
@@ -41,14 +52,14 @@ pub(crate) async fn run_until(
     unwanted: impl Future<Output = ()>,
 ) {
     let ended = CancellationToken::new();
-    let state_queue = saved_state::write_queued(monitor, &service.cluster_table, &ended);
+    let state_queue = write_queued_states(monitor, &service.cluster_table, &ended);
     let polling = async {
         tokio::select! {
             () = poll_loop(service, monitor) => {}
             () = traffic::read_while_needed(service, monitor) => {}
             () = unwanted => {}
         }
-        monitor.save_history();
+        monitor.save_lineage();
         service.states.close(&monitor.key(), service.core.now());
         ended.cancel();
     };
@@ -71,7 +82,7 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
             (began, schedule.depth(demand, began))
         };
         let discovery_ends = *first_poll.get_or_insert(began) + DISCOVERY;
-        let poll = slot.run(poll(service, monitor, (began, depth), discovery_ends));
+        let poll = slot.run(poll(service, monitor, began, depth, discovery_ends));
         if AssertUnwindSafe(poll).catch_unwind().await.is_err() {
             tracing::error!(cluster = %monitor.name(), "evaluating a poll panicked");
             service
@@ -134,13 +145,18 @@ pub(super) fn pause(monitor: &ClusterMonitor) -> Duration {
 async fn poll(
     service: &Monitor,
     monitor: &Arc<ClusterMonitor>,
-    (began, depth): (Instant, Depth),
+    began: Instant,
+    depth: Depth,
     discovery_ends: Instant,
 ) {
     let name = monitor.name().0.clone();
     let began_at = service.core.now();
-    monitor.recall_history();
-    let observed = monitor.client.poll(depth, POLL_TIMEOUT, POLL_GRACE).await;
+    service.take_former_voters_from_program(monitor);
+    let context = monitor.take_poll_context();
+    let observed = monitor
+        .client
+        .poll(depth, &context, POLL_TIMEOUT, POLL_GRACE)
+        .await;
     metrics::counter!("quorate_polls_total", "cluster" => name.clone()).increment(1);
     metrics::histogram!("quorate_poll_seconds", "cluster" => name)
         .record(began.elapsed().as_secs_f64());
@@ -149,7 +165,7 @@ async fn poll(
         adjust_clock(&mut observation, began_at, now);
         let is_discovering = monitor.last_poll.borrow().is_none() && began < discovery_ends;
         if !follow_up(monitor, &observation, is_discovering) {
-            monitor.compare_identity(&service.identities, &observation, (began_at, now));
+            monitor.compare_identity(&service.identities, &observation, began_at, now);
             let result = apply_observation(service, monitor, observation, now);
             monitor.schedule.lock().record(began, depth, result);
             monitor.last_poll.send_replace(Some(began));
@@ -173,7 +189,7 @@ fn follow_up(monitor: &ClusterMonitor, observation: &Observation, is_discovering
     {
         let count = addresses.len();
         tracing::info!(cluster = %monitor.name(), count, "no seed reports the membership; polling the last known addresses");
-        monitor.client.set_fallback_addresses(&addresses);
+        monitor.fall_back_to(addresses);
         monitor.poll_request.notify_one();
         // Another cluster at the seeds has replaced the known one only if no member is left.
         let is_replaced = |note: &Note| matches!(note, Note::ClusterReplaced { .. });
@@ -183,11 +199,20 @@ fn follow_up(monitor: &ClusterMonitor, observation: &Observation, is_discovering
 }
 
 impl ClusterMonitor {
-    /// Gives the driver the known cluster ID, the former voters and the saved addresses. Precedes every poll.
-    pub(crate) fn recall_history(&self) {
-        let addresses = self.known_addresses.current();
-        self.client
-            .recall(&self.state.read().memory.history, &addresses);
+    /// What the driver needs for the next poll, which must follow: it gets new fallback addresses only once.
+    pub(crate) fn take_poll_context(&self) -> PollContext {
+        let lineage = self.state.read().memory.lineage.clone();
+        PollContext {
+            lineage,
+            addresses: self.known_addresses.current(),
+            seeds: None,
+            fallback: self.new_fallback.lock().take(),
+        }
+    }
+
+    /// From the next poll on, these addresses are polled too while no node reports the membership.
+    pub(crate) fn fall_back_to(&self, addresses: Vec<url::Url>) {
+        *self.new_fallback.lock() = Some(addresses);
     }
 
     /// Judges a poll as the loop does, but reports and saves nothing. Returns the poll with the
@@ -212,8 +237,7 @@ impl ClusterMonitor {
 
 /// Whether a member may still answer. One that refuses connections is certainly down.
 fn is_incomplete(observation: &Observation) -> bool {
-    let mut nodes = observation.nodes.iter();
-    nodes.any(|node| {
+    observation.nodes.iter().any(|node| {
         node.answer == Answer::NotAsked || node.response.status == Some(ResponseStatus::Timeout)
     })
 }
@@ -230,5 +254,124 @@ fn adjust_clock(observation: &mut Observation, began: Timestamp, now: Timestamp)
     observation.taken_at = now;
     for node in &mut observation.nodes {
         node.at = shift(node.at);
+    }
+}
+
+/// The newest state until it is written. The poll loop never waits for the disk: an older state that is
+/// not written yet is skipped.
+pub(crate) struct StateQueue {
+    newest: watch::Sender<Option<SavedClusterState>>,
+}
+
+impl StateQueue {
+    pub(crate) fn new() -> Self {
+        Self {
+            newest: watch::Sender::new(None),
+        }
+    }
+
+    pub(super) fn enqueue(
+        &self,
+        membership: Option<Membership>,
+        summary: PollSummary,
+        addresses: Option<SavedAddresses>,
+    ) {
+        self.newest.send_replace(Some(SavedClusterState {
+            membership,
+            summary: Some(summary),
+            addresses,
+        }));
+    }
+}
+
+/// Writes queued states until the loop has ended and the queue is empty.
+pub(super) async fn write_queued_states(
+    monitor: &ClusterMonitor,
+    table: &ClusterTable,
+    ended: &CancellationToken,
+) {
+    let mut newest = monitor.state_queue.newest.subscribe();
+    // What was queued before the subscription counts as well.
+    newest.mark_changed();
+    loop {
+        // The last state is queued just before the end, so the queue is checked after it.
+        let has_ended = ended.is_cancelled();
+        if !newest.has_changed().unwrap_or(false) {
+            if has_ended {
+                return;
+            }
+            tokio::select! {
+                _moved = newest.changed() => {}
+                () = ended.cancelled() => continue,
+            }
+        }
+        let state = newest.borrow_and_update().clone();
+        if let Some(state) = state
+            && let Err(error) = table.save_state(&monitor.key(), &state).await
+        {
+            tracing::warn!(cluster = %monitor.name(), %error, "cannot save the state of a cluster");
+        }
+    }
+}
+
+const SLOTS: usize = 16;
+/// A poll that takes longer waits for a member, and needs no processor time meanwhile. It gives up its
+/// slot, so that frozen clusters do not delay the others.
+const LONGEST_USE: Duration = Duration::from_millis(250);
+
+/// Limits how many clusters are polled at the same moment. Hundreds of polls at once, at the start or when
+/// somebody opens the fleet page, would slow each other down until healthy members seem not to answer.
+pub(crate) struct PollSlots(Semaphore);
+
+impl Default for PollSlots {
+    fn default() -> Self {
+        Self(Semaphore::new(SLOTS))
+    }
+}
+
+/// The default is for polls that do not wait for a slot.
+#[derive(Default)]
+pub(super) struct PollSlot<'a>(Option<SemaphorePermit<'a>>);
+
+impl PollSlots {
+    /// Callers get their slots in the order of their calls.
+    pub(super) async fn acquire(&self) -> PollSlot<'_> {
+        PollSlot(self.0.acquire().await.ok())
+    }
+}
+
+impl PollSlot<'_> {
+    pub(super) async fn run<T>(self, poll: impl Future<Output = T>) -> T {
+        let mut poll = pin!(poll);
+        if let Ok(result) = tokio::time::timeout(LONGEST_USE, &mut poll).await {
+            return result;
+        }
+        drop(self.0);
+        poll.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{cell::Cell, future::pending};
+
+    use futures::{FutureExt as _, future::join_all};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn frozen_polls_delay_others_only_briefly() {
+        let slots = PollSlots::default();
+        let begun = Cell::new(0);
+        let frozen = async || {
+            begun.set(begun.get() + 1);
+            pending::<()>().await;
+        };
+        let polls = (0..=SLOTS).map(|_| async { slots.acquire().await.run(frozen()).await });
+        let mut polls = pin!(join_all(polls));
+        assert!(polls.as_mut().now_or_never().is_none());
+        assert_eq!(begun.get(), SLOTS);
+        let _never_ends = tokio::time::timeout(2 * LONGEST_USE, polls).await;
+        assert_eq!(begun.get(), SLOTS + 1);
     }
 }

@@ -2,17 +2,17 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use quorate_drivers::Depth;
+use quorate_driver_api::Depth;
 use quorate_model::{MemberId, Verdict};
 use tokio::time::Instant;
 
 /// After a change, polls stay frequent for this long: until the longest election has ended and its
 /// result is judged.
 const JUDGED_WITHIN: Duration = Duration::from_secs(20);
-/// The shortest time between two complete polls that check whether a problem has ended.
-const PROBLEM_CHECK: Duration = Duration::from_secs(5);
+/// The shortest time between two complete polls that check whether an issue has ended.
+const ISSUE_CHECK: Duration = Duration::from_secs(5);
 /// The longest time between them while someone views the cluster.
-const VIEWED_PROBLEM_CHECK: Duration = Duration::from_secs(15);
+const VIEWED_ISSUE_CHECK: Duration = Duration::from_secs(15);
 /// All members are read completely this many times less often than the leader.
 const DETAILS_PER_COMPLETE_POLL: u32 = 10;
 
@@ -59,8 +59,8 @@ pub(crate) struct PollResult {
     pub leader: Option<MemberId>,
     /// The members that answered.
     pub answering: BTreeSet<MemberId>,
-    /// There is a problem whose end may show only in a complete poll.
-    pub has_problem: bool,
+    /// There is an issue whose end may show only in a complete poll.
+    pub has_issue: bool,
     /// Quorate's credential lacks a permission.
     pub lacks_permission: bool,
 }
@@ -103,9 +103,9 @@ impl PollSchedule {
         self.requested = Some(now);
     }
 
-    /// Someone opens the cluster: a known problem may have ended.
+    /// Someone opens the cluster: a known issue may have ended.
     pub(crate) fn open(&mut self, now: Instant) {
-        if self.has_problem() {
+        if self.has_issue() {
             self.request_complete(now);
         }
     }
@@ -131,7 +131,7 @@ impl PollSchedule {
         {
             Depth::Complete
         } else if demand == Demand::Viewer
-            || self.has_problem()
+            || self.has_issue()
             || is_older(self.evidence, self.intervals.details)
         {
             Depth::Evidence
@@ -171,9 +171,9 @@ impl PollSchedule {
         self.changed = Some(began);
     }
 
-    fn has_problem(&self) -> bool {
+    fn has_issue(&self) -> bool {
         let result = self.result.as_ref();
-        result.is_some_and(|result| result.has_problem)
+        result.is_some_and(|result| result.has_issue)
     }
 
     fn lacks_permission(&self) -> bool {
@@ -181,19 +181,20 @@ impl PollSchedule {
         result.is_some_and(|result| result.lacks_permission)
     }
 
-    /// The longest time between two complete polls. The longer a problem lasts, the less often they check
+    /// The longest time between two complete polls. The longer an issue lasts, the less often they check
     /// whether it has ended.
     fn complete_interval(&self, demand: Demand) -> Duration {
-        let (details, is_viewed) = (self.intervals.details, demand == Demand::Viewer);
+        let details = self.intervals.details;
+        let is_viewed = demand == Demand::Viewer;
         match self.complete.zip(self.changed) {
-            Some((complete, changed)) if self.has_problem() => {
+            Some((complete, changed)) if self.has_issue() => {
                 let longest = if is_viewed {
-                    VIEWED_PROBLEM_CHECK.min(details)
+                    VIEWED_ISSUE_CHECK.min(details)
                 } else {
                     details
                 };
                 let lasted = complete.saturating_duration_since(changed);
-                lasted.clamp(PROBLEM_CHECK.min(longest), longest)
+                lasted.clamp(ISSUE_CHECK.min(longest), longest)
             }
             // The viewer may be changing the credential's rights now.
             _ if is_viewed && self.lacks_permission() => details,

@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::{Answer, Kind, LeaderStatus, Thresholds};
-use quorate_simulated::Cluster;
+use quorate_simulated::SimulatedCluster;
 
 use super::*;
 
@@ -33,7 +33,7 @@ fn monitor(driver: Arc<dyn Driver>) -> ClusterMonitor {
 
 #[tokio::test]
 async fn closest_attention_decides_how_often_cluster_is_polled() {
-    let monitor = monitor(Cluster::healthy(3, 0).driver());
+    let monitor = monitor(SimulatedCluster::healthy(3, 0).driver());
     assert_eq!(monitor.demand(), Demand::Nobody);
     let row = monitor.viewers.add(Attention::Row);
     assert_eq!(monitor.demand(), Demand::Fleet);
@@ -53,7 +53,7 @@ async fn closest_attention_decides_how_often_cluster_is_polled() {
 
 #[tokio::test]
 async fn only_followed_or_changed_group_is_polled_often() {
-    let mut monitor = monitor(Cluster::healthy(3, 0).driver());
+    let mut monitor = monitor(SimulatedCluster::healthy(3, 0).driver());
     let is_frequent =
         |monitor: &ClusterMonitor| polling::pause(monitor) <= PollIntervals::default().active;
     monitor.mark_viewed();
@@ -69,7 +69,7 @@ async fn only_followed_or_changed_group_is_polled_often() {
 
 #[tokio::test]
 async fn overview_shows_last_poll_until_the_next_is_overdue() {
-    let driver = Cluster::healthy(3, 0).driver();
+    let driver = SimulatedCluster::healthy(3, 0).driver();
     let observation = driver.observe(POLL_TIMEOUT).await;
     let monitor = monitor(driver);
     let polled_at = observation.taken_at;
@@ -88,20 +88,23 @@ async fn overview_shows_last_poll_until_the_next_is_overdue() {
 
 #[tokio::test]
 async fn only_silent_member_keeps_its_last_zone() {
-    let driver = Cluster::healthy(3, 0).driver();
+    let driver = SimulatedCluster::healthy(3, 0).driver();
     let mut observation = driver.observe(POLL_TIMEOUT).await;
     let mut last = observation.membership.clone().unwrap();
     for member in &mut last.members {
         member.zone = Some("eu1".to_owned());
     }
     let silent = &last.members[2].id;
-    let node = observation.nodes.iter_mut().find(|it| it.id == *silent);
+    let node = observation.nodes.iter_mut().find(|node| node.id == *silent);
     node.unwrap().answer = Answer::Silent("timeout".to_owned());
     let monitor = monitor(driver);
     *monitor.last_membership.lock() = Some(last);
     let now = observation.taken_at;
     let membership = assessment::assess(&monitor, observation, now).membership;
     let members = membership.unwrap().members;
-    let zones: Vec<_> = members.iter().map(|it| it.zone.as_deref()).collect();
+    let zones: Vec<_> = members
+        .iter()
+        .map(|member| member.zone.as_deref())
+        .collect();
     assert_eq!(zones, [None, None, Some("eu1")]);
 }

@@ -26,7 +26,8 @@ pub(super) async fn read_while_needed(service: &Monitor, monitor: &ClusterMonito
             monitor.next_poll(IDLE_WAIT).await;
             continue;
         };
-        let (began, at) = (Instant::now(), service.core.now());
+        let began = Instant::now();
+        let at = service.core.now();
         let reports = monitor.client.traffic(TIMEOUT).await;
         monitor.state.write().memory.record_traffic(reports, at);
         tokio::time::sleep_until(began + interval).await;
@@ -36,9 +37,9 @@ pub(super) async fn read_while_needed(service: &Monitor, monitor: &ClusterMonito
 /// `None` if nothing needs the figures.
 fn interval(registration: &Registration, is_viewed: bool) -> Option<Duration> {
     let policy = registration.policy.as_ref();
-    if !registration.kind.profile().logs_metrics_requests {
+    if !registration.kind.logs_metrics_requests() {
         (is_viewed || policy.is_some()).then_some(INTERVAL)
-    } else if policy.is_some_and(|it| it.unload_voters) {
+    } else if policy.is_some_and(|policy| policy.unload_voters) {
         Some(LOGGED_INTERVAL_FOR_POLICY)
     } else {
         is_viewed.then_some(LOGGED_INTERVAL_FOR_VIEWER)

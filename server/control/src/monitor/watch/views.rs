@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use quorate_domain::view::risk_order;
-use quorate_model::{ClusterName, ClusterSummary, ClusterView, Event};
+use parking_lot::Mutex;
+use quorate_domain::view::{risk_order, summary};
+use quorate_model::{ClusterName, ClusterSummary, ClusterView, Event, Timestamp};
 use tokio::sync::watch;
 
-use super::{MAX_POLL_AGE_MS, POLL_TIMEOUT};
-use crate::{Monitor, Operator, Result, monitor::groups::split_group};
+use super::{ClusterMonitor, MAX_POLL_AGE_MS, POLL_TIMEOUT};
+use crate::{Monitor, Operator, Result, monitor::split_group};
 
 impl Monitor {
     /// The clusters that `operator` may see, most at risk first.
@@ -120,4 +121,77 @@ impl Monitor {
         };
         self.events.newest(&names, limit).await
     }
+}
+
+/// How long a row is used while nothing changes. Then it is rendered again, so that an old poll
+/// never passes for a current one.
+const ROW_HOLDS_MS: u64 = 2_000;
+
+/// The row of a cluster in lists, rendered once per change for all readers.
+#[derive(Default)]
+pub(super) struct CachedRow(Mutex<Option<RenderedRow>>);
+
+#[derive(Clone)]
+struct RenderedRow {
+    /// The poll and the tick that it shows.
+    shows: (Option<Timestamp>, u64),
+    at: Timestamp,
+    row: Arc<ClusterSummary>,
+    keywords: Arc<str>,
+}
+
+impl ClusterMonitor {
+    pub(crate) fn row(&self, now: Timestamp) -> Arc<ClusterSummary> {
+        self.rendered_row(now).row
+    }
+
+    /// What a search finds the cluster by, in addition to its name; separated by blanks.
+    pub(crate) fn keywords(&self, now: Timestamp) -> Arc<str> {
+        self.rendered_row(now).keywords
+    }
+
+    fn rendered_row(&self, now: Timestamp) -> RenderedRow {
+        let poll = self
+            .state
+            .read()
+            .observation
+            .as_ref()
+            .map(|poll| poll.taken_at);
+        let shows = (poll, *self.tick.borrow());
+        let mut cached = self.row.0.lock();
+        let current = cached.as_ref().filter(|rendered_row| {
+            rendered_row.shows == shows && now.since(rendered_row.at) < ROW_HOLDS_MS
+        });
+        if let Some(current) = current {
+            return current.clone();
+        }
+        let view = self.overview(now);
+        let rendered_row = RenderedRow {
+            shows,
+            at: now,
+            row: Arc::new(summary(&view)),
+            keywords: keywords(&view).into(),
+        };
+        *cached = Some(rendered_row.clone());
+        rendered_row
+    }
+}
+
+fn keywords(view: &ClusterView) -> String {
+    let mut words = vec![view.title.as_str()];
+    words.extend(view.tags.iter().map(String::as_str));
+    for member in &view.members {
+        words.extend([member.name.as_str(), member.address.as_str()]);
+        words.extend(member.api_address.as_deref());
+        // So that "promote" finds the few clusters that have a learner.
+        for verdict in &member.actions {
+            words.push(verdict.action.as_str());
+        }
+    }
+    for host in view.groups.iter().flat_map(|groups| &groups.hosts) {
+        words.extend([host.id.as_str(), host.address.as_str()]);
+    }
+    words.sort_unstable();
+    words.dedup();
+    words.join(" ")
 }

@@ -6,29 +6,29 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures::future::join_all;
+use futures::{StreamExt as _, future::join_all, stream};
 use quorate_audit_log::Draft;
 use quorate_domain::{
     maintenance,
     maintenance::{Queued, Stop},
     text,
 };
-use quorate_drivers::RestartTest;
+use quorate_driver_api::RestartTest;
 use quorate_model::{
-    Action, Check, ClusterName, Level, Maintenance, MaintenanceTarget, MemberId, ReasonCode,
-    StopPreview, StopVerdict, Verb,
+    Action, ChangeState, Check, ClusterName, Level, Maintenance, MaintenanceTarget, MemberId,
+    PartOf, ReasonCode, StopPreview, StopVerdict, Verb, audit::AuditAction,
 };
 use serde_json::json;
 
-use super::{
-    Maintenances, clusters_of, draft,
-    members::{has_member, shown_target},
-};
+use super::{Maintenances, QueueStatus, clusters_of, draft, has_member, shown_target};
 use crate::{
-    ControlError, Operator, Result,
+    ChangeParameters, ControlError, Operator, Result,
     approvals::Requester,
     auth::step_up::ProtectedAction,
-    changes::jobs::{CONFIRM_WITHIN, audited_state},
+    changes::{
+        actions::Mandate,
+        running::{CONFIRM_WITHIN, audited_state},
+    },
     monitor::{ClusterMonitor, POLL_WAIT},
 };
 
@@ -46,29 +46,37 @@ impl Maintenances {
     /// an error.
     pub(super) async fn grant(
         &self,
-        it: Maintenance,
+        maintenance: Maintenance,
         requester: &Requester,
         operator: &Operator,
     ) -> Result<()> {
-        let id = it.id.clone();
-        let granted = self.reserve_and_grant(it, requester, operator).await;
+        let id = maintenance.id.clone();
+        let granted = self
+            .reserve_and_grant(maintenance, requester, operator)
+            .await;
         self.edit(&id, |entry| entry.is_reserved = false);
         granted
     }
 
     async fn reserve_and_grant(
         &self,
-        mut it: Maintenance,
+        mut maintenance: Maintenance,
         requester: &Requester,
         operator: &Operator,
     ) -> Result<()> {
-        self.look_up(&it.request).await;
-        self.update_members(&mut it)?;
-        poll(&self.monitors_of(&it)).await;
-        self.update_members(&mut it)?;
-        let (monitors, force) = (self.monitors_of(&it), it.request.force);
-        self.require_permission(operator, &clusters_of(&it), force, "maintenance_start")
-            .await?;
+        self.look_up(&maintenance.request).await;
+        self.update_members(&mut maintenance)?;
+        poll(&self.monitors_of(&maintenance)).await;
+        self.update_members(&mut maintenance)?;
+        let monitors = self.monitors_of(&maintenance);
+        let force = maintenance.request.force;
+        self.require_permission(
+            operator,
+            &clusters_of(&maintenance),
+            force,
+            AuditAction::MaintenanceStart,
+        )
+        .await?;
         let require = |preview: StopPreview| {
             if preview.ready || force {
                 Ok(preview)
@@ -80,43 +88,48 @@ impl Maintenances {
         };
         // Before leadership moves, which a broken link makes harmful.
         if !force {
-            require(self.judge_in_turn(&it, operator))?;
+            require(self.judge_in_turn(&maintenance, operator))?;
             let test_of = |monitor: &ClusterMonitor| RestartTest::Grant {
-                members: members_in(&it, monitor),
+                members: members_in(&maintenance, monitor),
             };
-            require(self.test_and_judge(&it, operator, test_of).await)?;
+            require(self.test_and_judge(&maintenance, operator, test_of).await)?;
         }
         {
             let mut locks = Vec::new();
             for monitor in &monitors {
                 locks.push(monitor.decision_lock.lock().await);
             }
-            require(self.judge_in_turn(&it, operator))?;
-            self.edit(&it.id, |entry| {
+            require(self.judge_in_turn(&maintenance, operator))?;
+            self.edit(&maintenance.id, |entry| {
                 entry.is_reserved = true;
                 // Those of a granted maintenance have their evidence of a restart.
                 if !entry.maintenance.is_granted() {
                     entry.maintenance.members.clear();
                 }
-                for member in &it.members {
+                for member in &maintenance.members {
                     if !has_member(&entry.maintenance, &member.cluster, &member.id) {
                         entry.maintenance.members.push(member.clone());
                     }
                 }
-                entry.maintenance.title.clone_from(&it.title);
+                entry.maintenance.title.clone_from(&maintenance.title);
             });
         }
         let moves = monitors
             .iter()
-            .map(|monitor| self.move_leadership(monitor, &it, operator));
+            .map(|monitor| self.move_leadership(monitor, &maintenance, operator));
         let failures: Vec<Option<String>> = join_all(moves).await;
-        let proofs = join_all(monitors.iter().map(|monitor| self.prove(monitor, &it))).await;
+        let proofs = join_all(
+            monitors
+                .iter()
+                .map(|monitor| self.prove(monitor, &maintenance)),
+        )
+        .await;
         let proofs: Proofs = proofs.into_iter().flatten().collect();
-        self.begin_proof(&mut it).await;
+        self.begin_proof(&mut maintenance).await;
         poll(&monitors).await;
-        let mut verdicts = self.verdicts(&it, operator, Some(&proofs));
+        let mut verdicts = self.verdicts(&maintenance, operator, Some(&proofs));
         for ((verdict, failure), monitor) in verdicts.iter_mut().zip(failures).zip(&monitors) {
-            let leads_again = self.is_transfer_due(monitor, &it, operator);
+            let leads_again = self.is_transfer_due(monitor, &maintenance, operator);
             let failure = failure.or(leads_again.then(|| "It was elected again.".to_owned()));
             if let Some(failure) = failure.filter(|_| verdict.ready) {
                 block(
@@ -126,8 +139,9 @@ impl Maintenances {
                 );
             }
         }
-        let preview = require(self.preview_of(&it, verdicts))?;
-        self.record_grant(it, requester, operator, &preview).await
+        let preview = require(self.preview_of(&maintenance, verdicts))?;
+        self.record_grant(maintenance, requester, operator, &preview)
+            .await
     }
 
     /// Whether a grant that was not used yet is still open, and still passes the checks.
@@ -160,66 +174,68 @@ impl Maintenances {
 
     async fn record_grant(
         &self,
-        mut it: Maintenance,
+        mut maintenance: Maintenance,
         requester: &Requester,
         operator: &Operator,
         preview: &StopPreview,
     ) -> Result<()> {
-        let (clusters, force) = (clusters_of(&it), it.request.force);
+        let clusters = clusters_of(&maintenance);
+        let force = maintenance.request.force;
         // The checks have taken a while.
-        self.require_permission(operator, &clusters, force, "maintenance_start")
+        self.require_permission(operator, &clusters, force, AuditAction::MaintenanceStart)
             .await?;
         // An instance that has regained its lock can write, but may not know the grant that it wrote last.
         self.core.log.require_active()?;
         let now = self.core.now();
-        let until = now.plus_ms(it.request.duration_ms);
-        it.granted_at.get_or_insert(now);
-        (it.until, it.released_at, it.waiting_for) = (Some(until), None, None);
-        let checks = || preview.clusters.iter().flat_map(|it| &it.checks);
-        let warnings = checks().filter(|it| it.level > Level::Allow);
-        it.warnings = warnings.map(|it| it.text.clone()).collect();
+        let until = now.plus_ms(maintenance.request.duration_ms);
+        maintenance.granted_at.get_or_insert(now);
+        maintenance.until = Some(until);
+        maintenance.released_at = None;
+        maintenance.waiting_for = None;
+        let checks = || preview.clusters.iter().flat_map(|verdict| &verdict.checks);
+        let warnings = checks().filter(|check| check.level > Level::Allow);
+        maintenance.warnings = warnings.map(|check| check.text.clone()).collect();
         let action = if force {
-            "maintenance_forced"
+            AuditAction::MaintenanceForced
         } else {
-            "maintenance_started"
+            AuditAction::MaintenanceStarted
         };
         let what = format!(
             "The members may stop. It is due to end at {}.",
             until.in_words()
         );
-        let monitors = self.monitors_of(&it);
+        let monitors = self.monitors_of(&maintenance);
         let mut seen = BTreeMap::new();
         for monitor in &monitors {
-            let verdicts = preview
+            let checks = preview
                 .clusters
                 .iter()
-                .filter(|verdict| verdict.cluster == *monitor.name());
-            let checks = verdicts.flat_map(|verdict| &verdict.checks);
+                .filter(|verdict| verdict.cluster == *monitor.name())
+                .flat_map(|verdict| &verdict.checks);
             let codes: Vec<_> = checks
                 .map(|check| json!({"code": check.code, "level": check.level}))
                 .collect();
-            let (name, state) = (
-                monitor.name().as_str(),
-                audited_state(&monitor.view(now), &[]),
-            );
+            let name = monitor.name().as_str();
+            let state = audited_state(&monitor.view(now), &[]);
             seen.insert(name, json!({"clusters": {name: state}, "checks": codes}));
         }
         let entry = Draft {
-            reason: Some(it.request.reason.clone()),
+            reason: Some(maintenance.request.reason.clone()),
             seen: json!(seen),
-            ..draft(Some(operator), action, &it, &what)
+            ..draft(Some(operator), action, &maintenance, &what)
         };
-        self.update(it, requester, Some(entry)).await
+        self.update(maintenance, requester, Some(entry)).await
     }
 
     async fn prove(
         &self,
         monitor: &ClusterMonitor,
-        it: &Maintenance,
+        maintenance: &Maintenance,
     ) -> Option<(ClusterName, Vec<MemberId>)> {
-        let (view, members) = (monitor.view(self.core.now()), members_in(it, monitor));
+        let view = monitor.view(self.core.now());
+        let members = members_in(maintenance, monitor);
         let voters = maintenance::required_voters(&view, &members);
-        if voters.is_empty() || it.request.force {
+        if voters.is_empty() || maintenance.request.force {
             return None;
         }
         let proven = monitor
@@ -253,31 +269,40 @@ impl Maintenances {
     /// The answer by the last polls, with regard to older requests.
     pub(in crate::plans) fn judge_in_turn(
         &self,
-        it: &Maintenance,
+        maintenance: &Maintenance,
         operator: &Operator,
     ) -> StopPreview {
-        let mut verdicts = self.verdicts(it, operator, None);
-        let has_turn = it.is_granted() || it.plan.is_some() || verdicts.iter().any(|it| !it.ready);
-        if !has_turn && maintenance::must_yield(&self.older(it, operator), &clusters_of(it)) {
+        let mut verdicts = self.verdicts(maintenance, operator, None);
+        let has_turn = maintenance.is_granted()
+            || maintenance.plan.is_some()
+            || verdicts.iter().any(|verdict| !verdict.ready);
+        if !has_turn
+            && maintenance::must_yield(
+                &self.older(maintenance, operator),
+                &clusters_of(maintenance),
+            )
+        {
             for verdict in &mut verdicts {
                 block(verdict, ReasonCode::EarlierRequest, text::earlier_request());
             }
         }
-        self.preview_of(it, verdicts)
+        self.preview_of(maintenance, verdicts)
     }
 
-    fn older(&self, it: &Maintenance, operator: &Operator) -> Vec<Queued> {
+    fn older(&self, maintenance: &Maintenance, operator: &Operator) -> Vec<Queued> {
         let waiting: Vec<Maintenance> = {
             let open = self.open.lock();
-            let older = open.range(..it.id.clone()).map(|(_, entry)| entry);
-            let older = older.filter(|it| !it.is_retrying && !it.is_reserved);
-            let older = older.map(|it| &it.maintenance);
+            let older = open.range(..maintenance.id.clone()).map(|(_, entry)| entry);
+            let older = older
+                .filter(|entry| entry.queue_status == QueueStatus::Waiting && !entry.is_reserved)
+                .map(|entry| &entry.maintenance);
             older
-                .filter(|it| !it.is_granted() && it.request.wait_ms.is_some())
+                .filter(|other| !other.is_granted() && other.request.wait_ms.is_some())
                 .cloned()
                 .collect()
         };
-        let (open, now) = (self.all_open(), self.core.now());
+        let open = self.all_open();
+        let now = self.core.now();
         let queued = |other: &Maintenance| Queued {
             clusters: clusters_of(other),
             is_next: maintenance::is_overtaken(
@@ -292,32 +317,32 @@ impl Maintenances {
 
     fn verdicts(
         &self,
-        it: &Maintenance,
+        maintenance: &Maintenance,
         operator: &Operator,
         proofs: Option<&Proofs>,
     ) -> Vec<StopVerdict> {
         let verdict = |monitor: &Arc<ClusterMonitor>| {
             let view = monitor.with_work_of_groups(monitor.view(self.core.now()));
             let stop = Stop {
-                members: &members_in(it, monitor),
-                is_one_unit: !matches!(&it.request.target, MaintenanceTarget::Members { members, .. } if members.len() > 1),
-                maintenance: Some(&it.id),
-                plan: it.plan.as_deref(),
-                may_transfer: self.may_transfer(monitor, it, operator),
+                members: &members_in(maintenance, monitor),
+                is_one_unit: !matches!(&maintenance.request.target, MaintenanceTarget::Members { members, .. } if members.len() > 1),
+                maintenance: Some(&maintenance.id),
+                plan: maintenance.plan.as_deref(),
+                may_transfer: self.may_transfer(monitor, maintenance, operator),
                 proven: proofs
-                    .and_then(|it| it.get(monitor.name()))
+                    .and_then(|proofs| proofs.get(monitor.name()))
                     .map(Vec::as_slice),
-                duration_ms: it.request.duration_ms,
+                duration_ms: maintenance.request.duration_ms,
             };
-            monitor.with_fleet(|fleet| maintenance::check(&view, fleet, &stop))
+            monitor.with_group_table(|group_table| maintenance::check(&view, group_table, &stop))
         };
-        self.monitors_of(it).iter().map(verdict).collect()
+        self.monitors_of(maintenance).iter().map(verdict).collect()
     }
 
-    fn preview_of(&self, it: &Maintenance, mut verdicts: Vec<StopVerdict>) -> StopPreview {
+    fn preview_of(&self, maintenance: &Maintenance, mut verdicts: Vec<StopVerdict>) -> StopPreview {
         // Until the grant, these are only the warnings about the host.
         if let Some(verdict) = verdicts.first_mut() {
-            let mut warnings = it.warnings.clone();
+            let mut warnings = maintenance.warnings.clone();
             warnings.retain(|text| verdict.checks.iter().all(|check| check.text != *text));
             verdict.checks.extend(
                 warnings
@@ -328,26 +353,32 @@ impl Maintenances {
                 .checks
                 .sort_by_key(|check| std::cmp::Reverse(check.level));
         }
-        let monitors = self.monitors_of(it);
-        let ages = monitors.iter().filter_map(|it| it.age(self.core.now()));
-        let mut preview = maintenance::preview(&it.request, verdicts, ages.max().unwrap_or(0));
-        let stops_machine = it.request.target.stops_machines(it.request.expect);
-        preview.sentence = if preview.ready && stops_machine && !it.warnings.is_empty() {
+        let monitors = self.monitors_of(maintenance);
+        let ages = monitors
+            .iter()
+            .filter_map(|monitor| monitor.age(self.core.now()));
+        let mut preview =
+            maintenance::preview(&maintenance.request, verdicts, ages.max().unwrap_or(0));
+        let stops_machine = maintenance
+            .request
+            .target
+            .stops_machines(maintenance.request.expect);
+        preview.sentence = if preview.ready && stops_machine && !maintenance.warnings.is_empty() {
             text::stop_is_partly_checked()
         } else {
             let blocked = preview.clusters.iter().filter(|verdict| !verdict.ready);
-            text::stop_sentence(&shown_target(it), blocked.count())
+            text::stop_sentence(&shown_target(maintenance), blocked.count())
         };
-        preview.title.clone_from(&it.title);
+        preview.title.clone_from(&maintenance.title);
         preview
     }
 
     /// A maintenance must not get around the approval or the step-up of a transfer. A plan has both, for its
     /// own cluster.
-    pub(super) fn may_transfer(
+    fn may_transfer(
         &self,
         monitor: &ClusterMonitor,
-        it: &Maintenance,
+        maintenance: &Maintenance,
         operator: &Operator,
     ) -> bool {
         let transfer = ProtectedAction::Change {
@@ -361,14 +392,15 @@ impl Maintenances {
             .requirement(monitor.name(), &[Verb::Transfer])
             .is_some()
             || self.changes.step_up.is_needed(operator, &transfer);
-        (it.plan.is_some() && it.request.target.cluster() == Some(monitor.name())) || !is_guarded
+        (maintenance.plan.is_some() && maintenance.request.target.cluster() == Some(monitor.name()))
+            || !is_guarded
     }
 
-    pub(super) fn monitors_of(&self, it: &Maintenance) -> Vec<Arc<ClusterMonitor>> {
-        let clusters = clusters_of(it);
+    pub(super) fn monitors_of(&self, maintenance: &Maintenance) -> Vec<Arc<ClusterMonitor>> {
+        let clusters = clusters_of(maintenance);
         clusters
             .iter()
-            .filter_map(|it| self.monitor.clusters.get(it))
+            .filter_map(|cluster| self.monitor.clusters.get(cluster))
             .collect()
     }
 }
@@ -383,23 +415,125 @@ pub(in crate::plans) async fn finish_test(monitor: &ClusterMonitor, test: Restar
 
 /// A poll that does not finish leaves an old state, which the checks refuse.
 async fn poll(monitors: &[Arc<ClusterMonitor>]) {
-    join_all(monitors.iter().map(|it| it.poll(POLL_WAIT))).await;
+    join_all(monitors.iter().map(|monitor| monitor.poll(POLL_WAIT))).await;
 }
 
-pub(super) fn members_in(it: &Maintenance, monitor: &ClusterMonitor) -> Vec<MemberId> {
-    let members = it.members.iter().filter(|it| it.cluster == *monitor.name());
-    members.map(|it| it.id.clone()).collect()
+fn members_in(maintenance: &Maintenance, monitor: &ClusterMonitor) -> Vec<MemberId> {
+    maintenance
+        .members
+        .iter()
+        .filter(|member| member.cluster == *monitor.name())
+        .map(|member| member.id.clone())
+        .collect()
 }
 
 /// Whether the request got as far as moving leadership, which has failed.
 pub(in crate::plans) fn is_failed_transfer(preview: &StopPreview) -> bool {
-    let mut checks = preview.clusters.iter().flat_map(|it| &it.checks);
-    checks.any(|it| it.code == ReasonCode::IsLeader)
+    preview
+        .clusters
+        .iter()
+        .flat_map(|verdict| &verdict.checks)
+        .any(|check| check.code == ReasonCode::IsLeader)
 }
 
 fn block(verdict: &mut StopVerdict, code: ReasonCode, text: String) {
-    (verdict.ready, verdict.text) = (false, text.clone());
+    verdict.ready = false;
+    verdict.text = text.clone();
     verdict
         .checks
         .insert(0, Check::new(Level::Refuse, code, text));
+}
+
+/// A backend that chooses the next leader may choose another member of the same zone.
+const TRANSFER_ROUNDS: usize = 4;
+const GROUPS_AT_ONCE: usize = 8;
+const CHECK_TRANSFER_EVERY: Duration = Duration::from_millis(100);
+
+impl Maintenances {
+    /// Moves leadership away from the members with ordinary changes. Returns why one of them still leads.
+    async fn move_leadership(
+        &self,
+        monitor: &Arc<ClusterMonitor>,
+        maintenance: &Maintenance,
+        operator: &Operator,
+    ) -> Option<String> {
+        if !self.may_transfer(monitor, maintenance, operator) {
+            return None;
+        }
+        let members = &members_in(maintenance, monitor);
+        let Some(led) =
+            monitor.with_group_table(|group_table| Some(group_table?.without(members, &[]).led))
+        else {
+            return self
+                .transfer(monitor, members, maintenance, operator)
+                .await
+                .err();
+        };
+        let in_group = |group: String| async move {
+            let monitor = self.monitor.monitor_of(monitor.name(), Some(&group))?;
+            let failure = self
+                .transfer(&monitor, members, maintenance, operator)
+                .await
+                .err()?;
+            Some(format!("Group {group}: {failure}"))
+        };
+        let results = stream::iter(led)
+            .map(in_group)
+            .buffer_unordered(GROUPS_AT_ONCE);
+        results
+            .collect::<Vec<_>>()
+            .await
+            .into_iter()
+            .flatten()
+            .next()
+    }
+
+    async fn transfer(
+        &self,
+        monitor: &ClusterMonitor,
+        members: &[MemberId],
+        maintenance: &Maintenance,
+        operator: &Operator,
+    ) -> Result<(), String> {
+        for round in 0..=TRANSFER_ROUNDS {
+            let view = self.monitor.view_for_change(monitor).await;
+            let Some(action) = maintenance::transfer(&view, members) else {
+                return Ok(());
+            };
+            if round == TRANSFER_ROUNDS {
+                break;
+            }
+            let request = ChangeParameters {
+                revision: Some(view.revision.unwrap_or_default().0),
+                reason: maintenance.request.reason.clone(),
+                ticket: maintenance.request.ticket.clone(),
+                group: monitor.group.clone(),
+                ..ChangeParameters::default()
+            };
+            let mandate = Mandate {
+                part_of: PartOf::Maintenance(maintenance.id.clone()),
+                approvals: None,
+            };
+            let mut change = self
+                .changes
+                .submit_part(operator, monitor.name(), &action, request, mandate)
+                .await
+                .map_err(|error| error.sentence())?;
+            while !change.state.is_final()
+                && self.core.wait_unless_stopping(CHECK_TRANSFER_EVERY).await
+            {
+                change = self
+                    .changes
+                    .find(&change.id)
+                    .await
+                    .map_err(|error| error.sentence())?;
+            }
+            if change.state != ChangeState::Succeeded {
+                return Err(change
+                    .outcome
+                    .unwrap_or_else(|| "Quorate is stopping.".to_owned()));
+            }
+        }
+        Err("The cluster keeps choosing one of these members.".to_owned())
+    }
 }

@@ -9,13 +9,15 @@ use quorate_domain::{
     maintenance::{Coverage, Uncounted},
     text,
 };
-use quorate_drivers::RestartTest;
+use quorate_driver_api::RestartTest;
 use quorate_model::{
     ClusterName, Expect, HostSummary, HostedMember, Maintenance, MaintenanceRequest,
     MaintenanceTarget, MemberId,
 };
 
-use super::{Maintenances, finish_test, request::question, watch::blocker};
+use super::{
+    Maintenances, finish_test, has_member, request::question, shown_target, watch::blocker,
+};
 use crate::{
     ControlError, Operator, Result,
     changes::actions::request,
@@ -39,16 +41,18 @@ impl Maintenances {
             .iter()
             .map(|monitor| finish_test(monitor, LIST_TEST));
         let (have_ended, _) = futures::join!(join_all(tests), self.monitor.resolve_hosts(&[]));
-        let unfinished = monitors
+        let untested: Vec<_> = monitors
             .iter()
             .zip(have_ended)
-            .filter(|(_, has_ended)| !has_ended);
-        let untested: Vec<_> = unfinished.map(|(monitor, _)| monitor.name()).collect();
+            .filter(|(_, has_ended)| !has_ended)
+            .map(|(monitor, _)| monitor.name())
+            .collect();
         // The checks refuse an old poll.
         self.monitor.refresh(operator, None).await;
-        let (all, open) = (self.monitor.host_map(|_| true), self.open(operator));
-        let hosts = self.visible_hosts(operator).into_iter();
-        hosts
+        let all = self.monitor.host_map(|_| true);
+        let open = self.open(operator);
+        self.visible_hosts(operator)
+            .into_iter()
             .map(|host| self.summarize(operator, &host, &all, &open, &untested))
             .collect()
     }
@@ -85,12 +89,14 @@ impl Maintenances {
             .iter()
             .any(|member| untested.contains(&&member.cluster));
         let refusal = refusal.or_else(|| is_untested.then(text::still_testing));
-        let (mut members, mut zones) = (Vec::new(), BTreeSet::new());
+        let mut members = Vec::new();
+        let mut zones = BTreeSet::new();
         for placed in &host.members {
             let Some(monitor) = self.monitor.clusters.get(&placed.cluster) else {
                 continue;
             };
-            let (view, registration) = (monitor.overview(self.core.now()), monitor.registration());
+            let view = monitor.overview(self.core.now());
+            let registration = monitor.registration();
             let zone =
                 maintenance::member_zones(&view, &registration).find(|(id, _)| **id == placed.id);
             zones.extend(zone.and_then(|(_, zone)| zone).map(str::to_owned));
@@ -251,7 +257,8 @@ impl Maintenances {
     }
 
     fn coverage(&self, request: &MaintenanceRequest) -> Result<Coverage> {
-        let (map, target) = (self.monitor.host_map(|_| true), &request.target);
+        let map = self.monitor.host_map(|_| true);
+        let target = &request.target;
         let named = match target
             .cluster()
             .and_then(|cluster| self.monitor.clusters.get(cluster))
@@ -268,7 +275,8 @@ impl Maintenances {
         target: &MaintenanceTarget,
         map: &HostMap,
     ) -> Result<Vec<MemberId>> {
-        let (view, registration) = (monitor.overview(self.core.now()), monitor.registration());
+        let view = monitor.overview(self.core.now());
+        let registration = monitor.registration();
         let listed = || maintenance::member_zones(&view, &registration);
         let find = |name: &String| {
             let id = member_names::member_id(&view, MemberId::from(name.as_str()))?;
@@ -281,10 +289,10 @@ impl Maintenances {
         };
         match target {
             MaintenanceTarget::Members { members, .. } => members.iter().map(find).collect(),
-            MaintenanceTarget::Zone { zone, .. } => {
-                let inside = listed().filter(|(_, own)| *own == Some(zone.as_str()));
-                Ok(inside.map(|(id, _)| id.clone()).collect())
-            }
+            MaintenanceTarget::Zone { zone, .. } => Ok(listed()
+                .filter(|(_, own)| *own == Some(zone.as_str()))
+                .map(|(id, _)| id.clone())
+                .collect()),
             MaintenanceTarget::Host { .. } | MaintenanceTarget::Pod { .. } => Ok(Vec::new()),
         }
     }
@@ -324,32 +332,4 @@ fn cover(stop: &mut Maintenance, coverage: Coverage) -> Result<()> {
     stop.warnings = coverage.warnings;
     stop.title = text::maintenance_title(&shown_target(stop));
     Ok(())
-}
-
-/// The target for people. One that reaches into other clusters is shown by its hosts, because their readers
-/// may not see the cluster that it names.
-pub(super) fn shown_target(stop: &Maintenance) -> MaintenanceTarget {
-    let named = stop.members.iter().filter(|member| !member.is_neighbor);
-    match &stop.request.target {
-        target
-            if target.cluster().is_some()
-                && stop.members.iter().any(|member| member.is_neighbor) =>
-        {
-            let hosts: BTreeSet<&str> = named.map(|member| member.host.as_str()).collect();
-            MaintenanceTarget::Host {
-                host: Vec::from_iter(hosts).join(", "),
-            }
-        }
-        MaintenanceTarget::Members { cluster, .. } => MaintenanceTarget::Members {
-            cluster: cluster.clone(),
-            members: named.map(|member| member.label().to_owned()).collect(),
-        },
-        other => other.clone(),
-    }
-}
-
-pub(super) fn has_member(stop: &Maintenance, cluster: &ClusterName, id: &MemberId) -> bool {
-    stop.members
-        .iter()
-        .any(|member| member.cluster == *cluster && member.id == *id)
 }

@@ -7,10 +7,12 @@ use quorate_domain::text;
 use quorate_limits::OPEN_MAINTENANCE;
 use quorate_model::{
     Expect, Maintenance, MaintenanceRequest, MaintenanceState, MaintenanceTarget, StopPreview,
+    audit::AuditAction,
 };
 
 use super::{
-    Entry, LONGEST_MS, Maintenances, SHORTEST_MS, clusters_of, draft, for_cluster, hidden_cluster,
+    LONGEST_MS, Maintenances, OpenMaintenance, SHORTEST_MS, clusters_of, draft, for_cluster,
+    hidden_cluster,
 };
 use crate::{
     ControlError, Operator, Result,
@@ -18,9 +20,6 @@ use crate::{
     base::{detached, new_id},
     changes::actions::request,
 };
-
-/// The action of audit entries about refused requests.
-const REFUSAL: &str = "maintenance_start";
 
 impl Maintenances {
     /// Whether `target` may stop now, based on a fresh poll. Reserves nothing.
@@ -34,15 +33,20 @@ impl Maintenances {
         target: &MaintenanceTarget,
         expect: Expect,
     ) -> Result<StopPreview> {
-        let mut it = self.new_maintenance(operator, question(target.clone(), expect));
-        self.find_members(operator, &mut it).await?;
-        if !self.sees_all(operator, &it) {
+        let mut maintenance = self.new_maintenance(operator, question(target.clone(), expect));
+        self.find_members(operator, &mut maintenance).await?;
+        if !self.sees_all(operator, &maintenance) {
             return Err(hidden_cluster());
         }
-        let monitors = self.monitors_of(&it);
-        futures::future::join_all(monitors.iter().map(|it| self.monitor.view_for_change(it))).await;
+        let monitors = self.monitors_of(&maintenance);
+        futures::future::join_all(
+            monitors
+                .iter()
+                .map(|monitor| self.monitor.view_for_change(monitor)),
+        )
+        .await;
         Ok(self
-            .test_and_judge(&it, operator, |_| super::PREVIEW_TEST)
+            .test_and_judge(&maintenance, operator, |_| super::PREVIEW_TEST)
             .await)
     }
 
@@ -70,31 +74,44 @@ impl Maintenances {
                 .visible(operator, cluster.as_str())?
                 .name()
                 .clone();
-            self.require_permission(operator, &[cluster], request.force, REFUSAL)
-                .await?;
+            self.require_permission(
+                operator,
+                &[cluster],
+                request.force,
+                AuditAction::MaintenanceStart,
+            )
+            .await?;
         }
         validate(&mut request)?;
-        let mut it = Maintenance {
+        let mut maintenance = Maintenance {
             plan,
             ..self.new_maintenance(operator, request)
         };
-        self.find_members(operator, &mut it).await?;
+        self.find_members(operator, &mut maintenance).await?;
         // The names of one host may lead to several machines, of which only one reboots.
-        let has_several = it.request.target.cluster().is_some()
-            && it.members.iter().any(|member| member.machine > 0);
-        if it.request.boot_id.is_some() && (it.request.expect != Expect::Reboot || has_several) {
+        let has_several = maintenance.request.target.cluster().is_some()
+            && maintenance.members.iter().any(|member| member.machine > 0);
+        if maintenance.request.boot_id.is_some()
+            && (maintenance.request.expect != Expect::Reboot || has_several)
+        {
             return Err(ControlError::invalid(
                 "a boot ID proves only the reboot of one host",
                 "Name one host and expect a reboot, or leave out the boot ID.",
             ));
         }
-        self.require_permission(operator, &clusters_of(&it), it.request.force, REFUSAL)
-            .await?;
-        let (service, caller) = (self.clone(), operator.clone());
+        self.require_permission(
+            operator,
+            &clusters_of(&maintenance),
+            maintenance.request.force,
+            AuditAction::MaintenanceStart,
+        )
+        .await?;
+        let service = self.clone();
+        let caller = operator.clone();
         let id = detached("starting a maintenance", async move {
-            let admitted = service.admit(&it, &caller).await;
+            let admitted = service.admit(&maintenance, &caller).await;
             if let Err(ControlError::Blocked { preview }) = &admitted {
-                service.record_refusal(&caller, &it, preview).await;
+                service.record_refusal(&caller, &maintenance, preview).await;
             }
             admitted
         })
@@ -106,38 +123,41 @@ impl Maintenances {
     async fn admit(&self, new: &Maintenance, operator: &Operator) -> Result<String> {
         let caller = Requester::of(&self.changes.access, operator).await?;
         let clusters = clusters_of(new);
-        let leases = clusters.iter().map(|it| {
-            let lease = self.monitor.clusters.lease(it)?;
-            lease.ok_or_else(|| ControlError::not_found("cluster", it.as_str()))
+        let leases = clusters.iter().map(|cluster| {
+            let lease = self.monitor.clusters.lease(cluster)?;
+            lease.ok_or_else(|| ControlError::not_found("cluster", cluster.as_str()))
         });
         let _leases = leases.collect::<Result<Vec<_>>>()?;
         loop {
             let (id, lock) = self.enter(new, &caller)?;
             let requester = lock.lock().await;
             // The earlier request may have ended meanwhile.
-            let Some(mut it) = self.current(&id) else {
+            let Some(mut maintenance) = self.current(&id) else {
                 continue;
             };
             let is_first = id == new.id;
-            let earlier = std::mem::replace(&mut it.request, new.request.clone());
+            let earlier = std::mem::replace(&mut maintenance.request, new.request.clone());
             // An extension must not weaken the proof: the reboot may be under way.
-            it.request.expect = it.request.expect.max(earlier.expect);
-            if it.request.boot_id.is_none()
-                && it.members.iter().all(|member| member.restart.is_none())
+            maintenance.request.expect = maintenance.request.expect.max(earlier.expect);
+            if maintenance.request.boot_id.is_none()
+                && maintenance
+                    .members
+                    .iter()
+                    .all(|member| member.restart.is_none())
             {
-                it.request.boot_id = earlier.boot_id;
+                maintenance.request.boot_id = earlier.boot_id;
             }
-            let admitted = match it.request.wait_ms {
-                Some(_) if !it.is_granted() && !it.request.force => {
-                    self.queue(it, &requester, is_first).await
+            let admitted = match maintenance.request.wait_ms {
+                Some(_) if !maintenance.is_granted() && !maintenance.request.force => {
+                    self.queue(maintenance, &requester, is_first).await
                 }
-                _ => self.grant(it, &requester, operator).await,
+                _ => self.grant(maintenance, &requester, operator).await,
             };
             match (&admitted, is_first) {
                 (Ok(()), true) => drop(self.core.loops.spawn(self.clone().watch(id.clone()))),
-                (Err(_), true) => {
-                    self.edit(&id, |it| it.maintenance.ended_at = Some(self.core.now()))
-                }
+                (Err(_), true) => self.edit(&id, |entry| {
+                    entry.maintenance.ended_at = Some(self.core.now())
+                }),
                 (_, false) => {}
             }
             return admitted.map(|()| id);
@@ -150,12 +170,13 @@ impl Maintenances {
         caller: &Requester,
     ) -> Result<(String, Arc<tokio::sync::Mutex<Requester>>)> {
         let mut open = self.open.lock();
-        let is_own = |it: &&Entry| it.maintenance.requested_by == new.requested_by;
-        let is_repeated = |it: &&Entry| {
-            let (earlier, request) = (&it.maintenance.request, &new.request);
+        let is_own = |entry: &&OpenMaintenance| entry.maintenance.requested_by == new.requested_by;
+        let is_repeated = |entry: &&OpenMaintenance| {
+            let earlier = &entry.maintenance.request;
+            let request = &new.request;
             (&earlier.target, &earlier.reason, &earlier.holder)
                 == (&request.target, &request.reason, &request.holder)
-                && it.maintenance.plan == new.plan
+                && entry.maintenance.plan == new.plan
         };
         if let Some(earlier) = open.values().filter(is_own).find(is_repeated) {
             return Ok((
@@ -163,7 +184,8 @@ impl Maintenances {
                 Arc::clone(&earlier.requester),
             ));
         }
-        let (limit, own) = (&OPEN_MAINTENANCE, open.values().filter(is_own).count());
+        let limit = &OPEN_MAINTENANCE;
+        let own = open.values().filter(is_own).count();
         let has_share = limit
             .share
             .is_none_or(|share| u64::try_from(own).is_ok_and(|own| own < share.most));
@@ -174,7 +196,7 @@ impl Maintenances {
                 "End some of them, or wait until they have ended.",
             ));
         }
-        let entry = Entry::new(new.clone(), caller.clone());
+        let entry = OpenMaintenance::new(new.clone(), caller.clone());
         let lock = Arc::clone(&entry.requester);
         open.insert(new.id.clone(), entry);
         Ok((new.id.clone(), lock))
@@ -182,46 +204,62 @@ impl Maintenances {
 
     async fn queue(
         &self,
-        mut it: Maintenance,
+        mut maintenance: Maintenance,
         requester: &Requester,
         is_first: bool,
     ) -> Result<()> {
         let operator = requester.operator();
-        let monitors = self.monitors_of(&it);
-        futures::future::join_all(monitors.iter().map(|it| self.monitor.fresh(it))).await;
-        let preview = self.judge_in_turn(&it, &operator);
-        if preview.clusters.iter().any(|it| it.is_final) {
+        let monitors = self.monitors_of(&maintenance);
+        futures::future::join_all(monitors.iter().map(|monitor| self.monitor.fresh(monitor))).await;
+        let preview = self.judge_in_turn(&maintenance, &operator);
+        if preview.clusters.iter().any(|verdict| verdict.is_final) {
             return Err(ControlError::Blocked {
                 preview: Box::new(preview),
             });
         }
-        it.waiting_for = super::watch::blocker(&preview);
+        maintenance.waiting_for = super::watch::blocker(&preview);
         let entry = Draft {
-            reason: Some(it.request.reason.clone()),
+            reason: Some(maintenance.request.reason.clone()),
             ..draft(
                 Some(&operator),
-                "maintenance_requested",
-                &it,
+                AuditAction::MaintenanceRequested,
+                &maintenance,
                 "It waits for its turn.",
             )
         };
-        self.update(it, requester, is_first.then_some(entry)).await
+        self.update(maintenance, requester, is_first.then_some(entry))
+            .await
     }
 
     /// The texts of checks are left out: they may name other people, which an erasure would not find.
-    async fn record_refusal(&self, operator: &Operator, it: &Maintenance, preview: &StopPreview) {
+    async fn record_refusal(
+        &self,
+        operator: &Operator,
+        maintenance: &Maintenance,
+        preview: &StopPreview,
+    ) {
         for verdict in preview.clusters.iter().filter(|verdict| !verdict.ready) {
             let cause = verdict.checks.first().map(|check| text::reason(check.code));
             let text = format!(
                 "Maintenance of {} was refused: {}.",
-                it.title,
+                maintenance.title,
                 cause.unwrap_or_default()
             );
-            let about = for_cluster(draft(Some(operator), REFUSAL, it, ""), it, &verdict.cluster);
-            let mut refusal = Draft::refusal(operator, REFUSAL, text);
-            (refusal.cluster, refusal.member, refusal.ticket) =
-                (about.cluster, about.member, about.ticket);
-            refusal.reason = Some(it.request.reason.clone());
+            let about = for_cluster(
+                draft(
+                    Some(operator),
+                    AuditAction::MaintenanceStart,
+                    maintenance,
+                    "",
+                ),
+                maintenance,
+                &verdict.cluster,
+            );
+            let mut refusal = Draft::refusal(operator, AuditAction::MaintenanceStart, text);
+            refusal.cluster = about.cluster;
+            refusal.member = about.member;
+            refusal.ticket = about.ticket;
+            refusal.reason = Some(maintenance.request.reason.clone());
             self.core.refused(refusal).await;
         }
     }

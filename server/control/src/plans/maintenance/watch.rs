@@ -10,10 +10,10 @@ use quorate_domain::{
 };
 use quorate_model::{
     Expect, IssueCode, MaintainedMember, Maintenance, MaintenanceState, MemberState, PortState,
-    Presence, ResponseStatus, RestartProof, StopPreview,
+    Presence, ResponseStatus, RestartProof, STABLE_MS, StopPreview, audit::AuditAction,
 };
 
-use super::{MAX_FAILED_TRANSFERS, Maintenances, draft, is_failed_transfer};
+use super::{MAX_FAILED_TRANSFERS, Maintenances, QueueStatus, draft, is_failed_transfer};
 use crate::{ControlError, Result, approvals::Requester, monitor::watch::POLL_TIMEOUT};
 
 /// Short enough to see a quick restart as an absence.
@@ -33,10 +33,11 @@ impl Maintenances {
             let requester = lock.lock().await;
             let pause = match self.current(&id) {
                 Some(_) if !self.core.is_active() => Ok(CHECK_RARELY),
-                Some(it) if it.is_granted() => {
-                    self.await_return(it, &requester, &mut stability).await
+                Some(maintenance) if maintenance.is_granted() => {
+                    self.await_return(maintenance, &requester, &mut stability)
+                        .await
                 }
-                Some(it) => self.await_turn(it, &requester).await,
+                Some(maintenance) => self.await_turn(maintenance, &requester).await,
                 None => return,
             };
             drop(requester);
@@ -50,61 +51,70 @@ impl Maintenances {
         }
     }
 
-    async fn await_turn(&self, mut it: Maintenance, requester: &Requester) -> Result<Duration> {
-        let (operator, monitors) = (requester.operator(), self.monitors_of(&it));
-        if self.core.now().since(it.created_at) > it.request.wait_ms.unwrap_or(0)
+    async fn await_turn(
+        &self,
+        mut maintenance: Maintenance,
+        requester: &Requester,
+    ) -> Result<Duration> {
+        let operator = requester.operator();
+        let monitors = self.monitors_of(&maintenance);
+        if self.core.now().since(maintenance.created_at) > maintenance.request.wait_ms.unwrap_or(0)
             || monitors.is_empty()
         {
             return self
-                .finish(it, requester, "It did not get its turn in time.")
+                .finish(maintenance, requester, "It did not get its turn in time.")
                 .await;
         }
-        self.set_retrying(&it.id, false);
-        monitors.iter().for_each(|it| it.mark_viewed());
-        let mut preview = self.judge_in_turn(&it, &operator);
+        self.set_queue_status(&maintenance.id, QueueStatus::Waiting);
+        monitors.iter().for_each(|monitor| monitor.mark_viewed());
+        let mut preview = self.judge_in_turn(&maintenance, &operator);
         // What blocks it may no longer be on this host.
         let is_blocked = preview
             .clusters
             .iter()
             .any(|verdict| !verdict.ready && !maintenance::is_queueing(verdict));
-        if is_blocked && self.update_members(&mut it).is_ok() {
-            preview = self.judge_in_turn(&it, &operator);
+        if is_blocked && self.update_members(&mut maintenance).is_ok() {
+            preview = self.judge_in_turn(&maintenance, &operator);
         }
         let (preview, pause) = if preview.ready {
-            match self.grant(it.clone(), requester, &operator).await {
+            match self.grant(maintenance.clone(), requester, &operator).await {
                 Ok(()) => return Ok(CHECK_EVERY),
-                Err(ControlError::Blocked { preview }) if self.is_last_try(&it.id, &preview) => {
+                Err(ControlError::Blocked { preview })
+                    if self.is_last_try(&maintenance.id, &preview) =>
+                {
                     // All its clusters show the outcome.
                     let cause = blocker(&preview).filter(|_| preview.clusters.len() == 1);
                     let cause = cause
                         .as_deref()
                         .unwrap_or("Leadership did not move away in one of its clusters.");
                     let outcome = format!("It was given up. {cause}");
-                    return self.finish(it, requester, &outcome).await;
+                    return self.finish(maintenance, requester, &outcome).await;
                 }
                 Err(ControlError::Blocked { preview }) => {
                     let has_lost_race = preview
                         .clusters
                         .iter()
-                        .all(|it| it.ready || maintenance::is_queueing(it));
-                    self.set_retrying(&it.id, !has_lost_race);
-                    (
-                        *preview,
-                        if has_lost_race {
-                            CHECK_EVERY
-                        } else {
-                            RETRY_AFTER
-                        },
-                    )
+                        .all(|verdict| verdict.ready || maintenance::is_queueing(verdict));
+                    let (queue_status, pause) = if has_lost_race {
+                        (QueueStatus::Waiting, CHECK_EVERY)
+                    } else {
+                        (QueueStatus::Retrying, RETRY_AFTER)
+                    };
+                    self.set_queue_status(&maintenance.id, queue_status);
+                    (*preview, pause)
                 }
                 Err(ControlError::NotAllowed { .. }) => {
                     return self
-                        .finish(it, requester, "The requester no longer has the permission.")
+                        .finish(
+                            maintenance,
+                            requester,
+                            "The requester no longer has the permission.",
+                        )
                         .await;
                 }
                 Err(error) => {
-                    self.set_retrying(&it.id, true);
-                    self.edit(&it.id, |entry| {
+                    self.set_queue_status(&maintenance.id, QueueStatus::Retrying);
+                    self.edit(&maintenance.id, |entry| {
                         entry.maintenance.waiting_for = Some(error.sentence())
                     });
                     return Err(error);
@@ -114,8 +124,10 @@ impl Maintenances {
             (preview, CHECK_RARELY)
         };
         let waiting_for = blocker(&preview);
-        if waiting_for != it.waiting_for {
-            self.edit(&it.id, |entry| entry.maintenance.waiting_for = waiting_for);
+        if waiting_for != maintenance.waiting_for {
+            self.edit(&maintenance.id, |entry| {
+                entry.maintenance.waiting_for = waiting_for
+            });
         }
         Ok(pause)
     }
@@ -126,78 +138,85 @@ impl Maintenances {
         requester: &Requester,
         stability: &mut Stability,
     ) -> Result<Duration> {
-        let mut it = before.clone();
-        let is_eager = it.unproven().is_some() && it.state != MaintenanceState::Overdue;
-        let monitors = self.monitors_of(&it);
-        monitors.iter().for_each(|it| it.mark_viewed());
-        let is_certain = it.unproven().is_none()
-            && it
+        let mut maintenance = before.clone();
+        let is_eager =
+            maintenance.unproven().is_some() && maintenance.state != MaintenanceState::Overdue;
+        let monitors = self.monitors_of(&maintenance);
+        monitors.iter().for_each(|monitor| monitor.mark_viewed());
+        let is_certain = maintenance.unproven().is_none()
+            && maintenance
                 .members
                 .iter()
                 .all(|member| member.restart == Some(RestartProof::NewProcess));
-        if it.released_at.is_some() || (it.request.expect != Expect::Nothing && !is_certain) {
-            let sightings = self.read_processes(&it).await;
-            maintenance::observe(&mut it, &sightings);
+        if maintenance.released_at.is_some()
+            || (maintenance.request.expect != Expect::Nothing && !is_certain)
+        {
+            let sightings = self.read_processes(&maintenance).await;
+            maintenance::observe(&mut maintenance, &sightings);
         }
         // In a crash loop, each poll may find the member replicating.
-        let has_new_process = it
+        let has_new_process = maintenance
             .members
             .iter()
             .zip(&before.members)
             .any(|(now, before)| now.last_instance != before.last_instance);
         let mut absent = None;
-        for member in &mut it.members {
+        for member in &mut maintenance.members {
             let Some(monitor) = self.monitor.clusters.get(&member.cluster) else {
                 // The cluster is no longer configured.
                 member.is_removed = true;
                 continue;
             };
             let view = monitor.view(self.core.now());
-            let is_back = monitor.with_fleet(|fleet| {
-                member.is_removed |= maintenance::is_removed(&member.id, &view, fleet);
-                maintenance::is_back(&member.id, &view, fleet)
+            let is_back = monitor.with_group_table(|group_table| {
+                member.is_removed |= maintenance::is_removed(&member.id, &view, group_table);
+                maintenance::is_back(&member.id, &view, group_table)
             });
             if !member.is_removed && !is_back {
                 let is_sealed = view
                     .member(&member.id)
-                    .is_some_and(|it| it.state == MemberState::Sealed);
+                    .is_some_and(|listed| listed.state == MemberState::Sealed);
                 // A plan shows this text to the readers of its own cluster.
-                let name =
-                    if it.plan.is_some() && it.request.target.cluster() != Some(&member.cluster) {
-                        text::member_of_other_cluster()
-                    } else {
-                        let moved = view.issue_about(IssueCode::RaftAddressUnreachable, &member.id);
-                        absent = absent.or(moved.map(|issue| issue.text.clone()));
-                        member.label().to_owned()
-                    };
+                let name = if maintenance.plan.is_some()
+                    && maintenance.request.target.cluster() != Some(&member.cluster)
+                {
+                    text::member_of_other_cluster()
+                } else {
+                    let moved = view.issue_about(IssueCode::RaftAddressUnreachable, &member.id);
+                    absent = absent.or(moved.map(|issue| issue.text.clone()));
+                    member.label().to_owned()
+                };
                 absent = absent.or_else(|| Some(text::waits_for_return(&name, is_sealed)));
             }
         }
-        let missing = missing_proof(&it).or(absent);
+        let missing = missing_proof(&maintenance).or(absent);
         let now = self.core.now();
-        if it.members.iter().all(|it| it.is_removed) {
+        if maintenance.members.iter().all(|member| member.is_removed) {
             return self
-                .finish(it, requester, "The members were removed.")
+                .finish(maintenance, requester, "The members were removed.")
                 .await;
         }
-        let is_returning = it.released_at.is_some() && missing.is_none() && !has_new_process;
+        let is_returning =
+            maintenance.released_at.is_some() && missing.is_none() && !has_new_process;
         let kinds = monitors.iter().map(|monitor| monitor.registration().kind);
         let stable_ms = kinds
             .map(|kind| kind.profile().stable_ms)
             .max()
-            .unwrap_or(maintenance::STABLE_MS);
+            .unwrap_or(STABLE_MS);
         if stability.update(is_returning, stable_ms, now) {
-            it.is_back = true;
-            return self.finish(it, requester, "The members are back.").await;
+            maintenance.is_back = true;
+            return self
+                .finish(maintenance, requester, "The members are back.")
+                .await;
         }
-        it.waiting_for = it
+        maintenance.waiting_for = maintenance
             .released_at
             .map(|_| missing.unwrap_or_else(|| text::waits_for_stability(stable_ms)));
-        it.state = maintenance::state_at(&it, now);
-        if it.members != before.members {
-            self.update(it, requester, None).await?;
-        } else if it != before {
-            self.show(it);
+        maintenance.state = maintenance::state_at(&maintenance, now);
+        if maintenance.members != before.members {
+            self.update(maintenance, requester, None).await?;
+        } else if maintenance != before {
+            self.show(maintenance);
         }
         Ok(if is_eager || is_returning {
             CHECK_EVERY
@@ -208,7 +227,9 @@ impl Maintenances {
 
     /// Only what happens to the members from now on counts as proof.
     pub(super) async fn begin_proof(&self, open: &mut Maintenance) {
-        (open.released_at, open.end_boot_id, open.waiting_for) = (None, None, None);
+        open.released_at = None;
+        open.end_boot_id = None;
+        open.waiting_for = None;
         let sightings = self.read_processes(open).await;
         for (member, sighting) in open.members.iter_mut().zip(sightings) {
             maintenance::begin_proof(member, sighting);
@@ -265,14 +286,15 @@ impl Maintenances {
 
     async fn finish(
         &self,
-        mut it: Maintenance,
+        mut maintenance: Maintenance,
         requester: &Requester,
         outcome: &str,
     ) -> Result<Duration> {
-        (it.ended_at, it.outcome, it.waiting_for) =
-            (Some(self.core.now()), Some(outcome.to_owned()), None);
-        let entry = draft(None, "maintenance_ended", &it, outcome);
-        self.update(it, requester, Some(entry)).await?;
+        maintenance.ended_at = Some(self.core.now());
+        maintenance.outcome = Some(outcome.to_owned());
+        maintenance.waiting_for = None;
+        let entry = draft(None, AuditAction::MaintenanceEnded, &maintenance, outcome);
+        self.update(maintenance, requester, Some(entry)).await?;
         Ok(Duration::ZERO)
     }
 
@@ -283,9 +305,9 @@ impl Maintenances {
         })
     }
 
-    fn set_retrying(&self, id: &str, is_retrying: bool) {
+    fn set_queue_status(&self, id: &str, queue_status: QueueStatus) {
         if let Some(entry) = self.open.lock().get_mut(id) {
-            entry.is_retrying = is_retrying;
+            entry.queue_status = queue_status;
         }
     }
 }
@@ -305,7 +327,7 @@ fn missing_proof(open: &Maintenance) -> Option<String> {
 
 /// The first reason why a request waits.
 pub(super) fn blocker(preview: &StopPreview) -> Option<String> {
-    let blocked = preview.clusters.iter().find(|it| !it.ready)?;
+    let blocked = preview.clusters.iter().find(|verdict| !verdict.ready)?;
     Some(match preview.clusters.len() {
         1 => blocked.text.clone(),
         _ => format!("{}: {}", blocked.cluster, blocked.text),

@@ -15,9 +15,15 @@ const PROBE_WITHIN: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct NewNodes {
-    /// What the last probes were based on, and when.
-    probed: Option<(Vec<String>, usize, Instant)>,
+    last_round: Option<ProbeRound>,
     empty: Vec<NewNode>,
+}
+
+/// What a round of probes was based on.
+struct ProbeRound {
+    addresses: Vec<String>,
+    members: usize,
+    at: Instant,
 }
 
 impl NewNodes {
@@ -28,29 +34,32 @@ impl NewNodes {
     pub(super) async fn update(&mut self, monitor: &ClusterMonitor, view: &ClusterView) {
         let registration = monitor.registration();
         let policy = registration.policy.as_ref();
-        if !policy.is_some_and(|it| it.join_discovered) || view.members.is_empty() {
+        if !policy.is_some_and(|policy| policy.join_discovered) || view.members.is_empty() {
             return;
         }
         let mut addresses: Vec<String> = discovered(monitor)
             .into_iter()
-            .map(|it| it.address)
+            .map(|node| node.address)
             .collect();
-        addresses.retain(|address| !view.members.iter().any(|it| it.is_at(address)));
+        addresses.retain(|address| !view.members.iter().any(|member| member.is_at(address)));
         addresses.retain(|address| monitor.may_join_at(address).is_ok());
         let members = view.members.len();
-        let mut last = self.probed.iter();
-        if last.any(|it| it.0 == addresses && it.1 == members && it.2.elapsed() < PROBE_EVERY) {
+        if let Some(last) = &self.last_round
+            && last.addresses == addresses
+            && last.members == members
+            && last.at.elapsed() < PROBE_EVERY
+        {
             return;
         }
         let probes = join_all(
             addresses
                 .iter()
-                .map(|it| monitor.client.probe(it, PROBE_WITHIN)),
+                .map(|address| monitor.client.probe(address, PROBE_WITHIN)),
         )
         .await;
-        let is_new = |it: &&NodeProbe| {
-            it.state == NodeState::Empty
-                && it.id.as_ref().is_none_or(|id| view.member(id).is_none())
+        let is_new = |probe: &&NodeProbe| {
+            probe.state == NodeState::Empty
+                && probe.id.as_ref().is_none_or(|id| view.member(id).is_none())
         };
         let node = |address: &String| NewNode {
             address: address.clone(),
@@ -58,18 +67,25 @@ impl NewNodes {
         self.empty = probes
             .iter()
             .filter(is_new)
-            .map(|it| node(&it.address))
+            .map(|probe| node(&probe.address))
             .collect();
-        self.probed = Some((addresses, members, Instant::now()));
+        self.last_round = Some(ProbeRound {
+            addresses,
+            members,
+            at: Instant::now(),
+        });
     }
 }
 
 fn discovered(monitor: &ClusterMonitor) -> Vec<DiscoveredNode> {
     let state = monitor.state.read();
-    let mut notes = state.observation.iter().flat_map(|it| &it.notes);
-    let nodes = notes.find_map(|note| match note {
-        Note::Discovered { nodes } => Some(nodes.clone()),
-        _ => None,
-    });
+    let nodes = state
+        .observation
+        .iter()
+        .flat_map(|poll| &poll.notes)
+        .find_map(|note| match note {
+            Note::Discovered { nodes } => Some(nodes.clone()),
+            _ => None,
+        });
     nodes.unwrap_or_default()
 }

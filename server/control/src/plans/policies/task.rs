@@ -5,22 +5,23 @@ use std::{sync::Arc, time::Duration};
 use quorate_audit_log::Draft;
 use quorate_domain::{
     policy,
-    policy::{Decision, Order, Situation, Watch},
+    policy::{Order, PolicyDecision, PolicySituation, Watch},
     text,
 };
 use quorate_model::{
-    ClusterName, ClusterView, EventKind, Plan, PlanRequest, PlanState, PolicyMode,
+    ClusterName, ClusterView, EventKind, Plan, PlanRequest, PlanState, PolicyMode, PolicyState,
+    audit::AuditAction,
 };
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{ALL, Policies, WITHDRAWN, discovery::NewNodes, operator_of};
+use super::{ALL, Policies, discovery::NewNodes, operator_of};
 use crate::{
     Result,
     approvals::Requester,
     base::new_id,
     monitor::{ClusterMonitor, POLL_WAIT, watch::MAX_POLL_AGE_MS},
-    plans::{draft, preview::MAX_GROUPS, store::document_of},
+    plans::{draft, preview::MAX_GROUPS, store::WorkRow},
 };
 
 /// A policy decides at least this often, and polls for that if nobody else does.
@@ -32,13 +33,13 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 const WATCHED_GROUPS: usize = 8;
 
 #[derive(Default)]
-pub(super) struct Task {
+pub(super) struct PolicyTask {
     /// Held during a decision.
-    memory: tokio::sync::Mutex<Memory>,
+    memory: tokio::sync::Mutex<PolicyMemory>,
     ended: CancellationToken,
 }
 
-impl Task {
+impl PolicyTask {
     /// No decision is made after this returns.
     pub(super) async fn end(&self) {
         self.ended.cancel();
@@ -48,7 +49,7 @@ impl Task {
 
 /// What the task remembers between two decisions.
 #[derive(Default)]
-struct Memory {
+struct PolicyMemory {
     watch: Watch,
     new_nodes: NewNodes,
     /// The sentence of the last event.
@@ -76,7 +77,7 @@ impl Policies {
         }
     }
 
-    fn task_of(&self, cluster: &ClusterName) -> Option<(Arc<ClusterMonitor>, Arc<Task>)> {
+    fn task_of(&self, cluster: &ClusterName) -> Option<(Arc<ClusterMonitor>, Arc<PolicyTask>)> {
         let task = self.tasks.lock().get(cluster).cloned();
         self.plans.monitor.clusters.get(cluster).zip(task)
     }
@@ -85,7 +86,7 @@ impl Policies {
     pub(super) fn show_first_status(&self, cluster: &ClusterName) {
         if let Some(monitor) = self.plans.monitor.clusters.get(cluster)
             && let view = monitor.view(self.plans.core.now())
-            && let Some(decision) = self.judge(&monitor, (&view, &[]), &Memory::default())
+            && let Some(decision) = self.judge(&monitor, &view, &[], &PolicyMemory::default())
         {
             monitor.set_policy(decision.status);
         }
@@ -116,12 +117,14 @@ impl Policies {
         let (mut view, mut views) = self.read(monitor, watched).await;
         memory.watch.observe(&views, core.now());
         memory.new_nodes.update(monitor, &view).await;
-        let mut decision = self.judge(monitor, (&view, &views), memory);
+        let mut decision = self.judge(monitor, &view, &views, memory);
         let is_retry_due = memory
             .failure
             .as_ref()
             .is_none_or(|(at, _)| at.elapsed() >= RETRY_AFTER);
-        if decision.as_ref().is_some_and(|it| it.order.is_some())
+        if decision
+            .as_ref()
+            .is_some_and(|decision| decision.order.is_some())
             && is_retry_due
             && !core.stopping.is_cancelled()
         {
@@ -130,12 +133,12 @@ impl Policies {
             }
             let _acting = self.acting.lock().await;
             let order = self
-                .judge(monitor, (&view, &views), memory)
-                .and_then(|it| it.order);
+                .judge(monitor, &view, &views, memory)
+                .and_then(|decision| decision.order);
             let failure = self.carry_out(monitor, order).await.err();
             memory.failure = failure.map(|error| (Instant::now(), error.sentence()));
             let view = monitor.with_work_of_groups(monitor.view(core.now()));
-            decision = self.judge(monitor, (&view, &views), memory);
+            decision = self.judge(monitor, &view, &views, memory);
         }
         if let Some(decision) = decision {
             self.show(monitor, memory, decision);
@@ -150,8 +153,13 @@ impl Policies {
     ) -> (ClusterView, Vec<ClusterView>) {
         let registration = monitor.registration();
         let policy = registration.policy.as_ref();
-        let names = monitor
-            .with_fleet(|fleet| Some(policy::groups_to_examine(policy?, fleet?, most_groups)));
+        let names = monitor.with_group_table(|group_table| {
+            Some(policy::groups_to_examine(
+                policy?,
+                group_table?,
+                most_groups,
+            ))
+        });
         let groups = match names {
             Some(names) => Some(
                 self.plans
@@ -169,11 +177,13 @@ impl Policies {
     fn judge(
         &self,
         monitor: &ClusterMonitor,
-        (cluster, views): (&ClusterView, &[ClusterView]),
-        memory: &Memory,
-    ) -> Option<Decision> {
+        cluster: &ClusterView,
+        views: &[ClusterView],
+        memory: &PolicyMemory,
+    ) -> Option<PolicyDecision> {
         let registration = monitor.registration();
-        let (name, policy) = (monitor.name(), registration.policy.as_ref()?);
+        let name = monitor.name();
+        let policy = registration.policy.as_ref()?;
         // In this order, a plan that ends now is in at least one of them.
         let open = self.plans.all_open();
         let mut restraint = self
@@ -187,18 +197,18 @@ impl Policies {
         let rows = || {
             [ALL, name.as_str()]
                 .into_iter()
-                .filter_map(|it| saved.get(it))
+                .filter_map(|key| saved.get(key))
         };
-        restraint.pause = rows().find_map(|it| it.pause.clone());
-        restraint.resumed = rows().flat_map(|it| it.resumed.clone()).collect();
+        restraint.pause = rows().find_map(|row| row.pause.clone());
+        restraint.resumed = rows().flat_map(|row| row.resumed.clone()).collect();
         let (own, others): (Vec<&Plan>, Vec<&Plan>) =
-            open.iter().partition(|it| it.cluster == *name);
-        Some(monitor.with_fleet(|fleet| {
-            let situation = Situation {
+            open.iter().partition(|plan| plan.cluster == *name);
+        Some(monitor.with_group_table(|group_table| {
+            let situation = PolicySituation {
                 policy,
                 registration: &registration,
                 cluster,
-                fleet,
+                group_table,
                 views,
                 watch: &memory.watch,
                 restraint: &restraint,
@@ -209,7 +219,7 @@ impl Policies {
                     .min_by_key(|plan| policy::is_chore(plan)),
                 other_repairs: others
                     .into_iter()
-                    .filter(|it| policy::is_repairing(it))
+                    .filter(|plan| policy::is_repairing(plan))
                     .count(),
             };
             policy::decide(&situation, self.plans.core.now())
@@ -217,10 +227,12 @@ impl Policies {
     }
 
     async fn carry_out(&self, monitor: &ClusterMonitor, order: Option<Order>) -> Result<()> {
-        let (cluster, mode) = (
-            monitor.name(),
-            monitor.registration().policy.as_ref().map(|it| it.mode),
-        );
+        let cluster = monitor.name();
+        let mode = monitor
+            .registration()
+            .policy
+            .as_ref()
+            .map(|policy| policy.mode);
         match order {
             None => Ok(()),
             Some(Order::Withdraw(plan)) => self.withdraw(&plan).await,
@@ -246,25 +258,27 @@ impl Policies {
     }
 
     async fn propose(&self, mut plan: Plan) -> Result<()> {
-        let (plans, operator) = (&self.plans, operator_of(&plan.cluster));
-        (plan.id, plan.created_at) = (new_id(), Some(plans.core.now()));
+        let plans = &self.plans;
+        let operator = operator_of(&plan.cluster);
+        plan.id = new_id();
+        plan.created_at = Some(plans.core.now());
         plan.requested_by = Some(operator.actor.clone());
         plan.command = text::start_command(&plan.id);
         plan.waiting_for = Some("Nothing changes until a person starts the plan.".to_owned());
         let entry = Draft {
             reason: Some(plan.reason.clone()),
-            ..draft(Some(&operator), "plan_proposed", &plan, "proposed.")
+            ..draft(
+                Some(&operator),
+                AuditAction::PlanProposed,
+                &plan,
+                "proposed.",
+            )
         };
         let requester = Requester::of(&plans.changes.access, &operator).await?;
-        let row = (plan.id.as_str(), &plan.cluster, true);
+        let row = WorkRow::Plan(&plan);
         plans
             .table
-            .record_and_save(
-                &plans.core,
-                Some(entry),
-                row,
-                (&document_of(&plan), &requester),
-            )
+            .record_and_save(&plans.core, Some(entry), row, &requester)
             .await?;
         plans.spawn(plan, requester);
         Ok(())
@@ -288,28 +302,40 @@ impl Policies {
         };
         let entry = draft(
             Some(&operator_of(&seen.cluster)),
-            WITHDRAWN,
+            AuditAction::PlanWithdrawn,
             seen,
             "withdrawn.",
         );
-        let ending = (PlanState::Cancelled, outcome.to_owned());
         self.plans
-            .end(&run, &requester, ending, Some(entry))
+            .end(
+                &run,
+                &requester,
+                PlanState::Cancelled,
+                outcome.to_owned(),
+                Some(entry),
+            )
             .await
             .map(drop)
     }
 
-    fn show(&self, monitor: &ClusterMonitor, memory: &mut Memory, mut decision: Decision) {
+    fn show(
+        &self,
+        monitor: &ClusterMonitor,
+        memory: &mut PolicyMemory,
+        mut decision: PolicyDecision,
+    ) {
         // An order that is still there was not carried out.
         match (&decision.order, &memory.failure) {
-            (Some(Order::Submit(plan)), Some((_, why))) => decision = Decision::refused(plan, why),
+            (Some(Order::Submit(plan)), Some((_, why))) => {
+                decision = PolicyDecision::refused(plan, why)
+            }
             (Some(_), _) => return,
             (None, _) => memory.failure = None,
         }
         let gist = text::policy_gist(&decision.status.sentence);
         if !decision.is_routine && memory.reported.as_deref() != Some(gist) {
-            let is_calm_start = memory.reported.is_none()
-                && decision.status.state == policy::PolicyState::Satisfied;
+            let is_calm_start =
+                memory.reported.is_none() && decision.status.state == PolicyState::Satisfied;
             memory.reported = Some(gist.to_owned());
             let now = self.plans.core.now();
             let event = (!is_calm_start).then(|| EventKind::Policy {

@@ -1,16 +1,21 @@
 //! Tampering with the log in PostgreSQL.
 
-use quorate_test_support::postgres::PostgresServer;
+use quorate_test_base::postgres::PostgresServer;
 
 use super::*;
 
 #[tokio::test]
 async fn command_replaces_contradicting_log_under_a_running_server() {
-    let (directory, server) = (tempfile::tempdir().unwrap(), PostgresServer::shared());
+    let directory = tempfile::tempdir().unwrap();
+    let server = PostgresServer::shared();
     let database = server.create_database();
     let postgres = quorate_control::Postgres::new(&database.url_file);
     postgres.attach(directory.path()).unwrap();
-    let fixture = Fixture::again(directory, quorate_simulated::Cluster::healthy(3, 1)).await;
+    let fixture = Fixture::again(
+        directory,
+        quorate_simulated::SimulatedCluster::healthy(3, 1),
+    )
+    .await;
     let (directory, cluster) = fixture.stop().await;
     let sql = "ALTER TABLE entries DISABLE TRIGGER USER; DELETE FROM entries WHERE seq > 1";
     server.sql(&database.name, sql);

@@ -49,13 +49,14 @@ async fn missing_key_blocks_log_until_replaced_explicitly() {
     let fixture = with_entries(3).await;
     fixture.control.stop().await;
     let old = keys(&fixture.control).await;
-    let (directory, cluster) = (fixture.directory, fixture.cluster);
+    let directory = fixture.directory;
+    let cluster = fixture.cluster;
     drop(fixture.control);
     std::fs::remove_file(directory.path().join("audit.key")).unwrap();
     let Fixture {
         control, directory, ..
     } = Fixture::again(directory, cluster).await;
-    let trouble = standing(&control).await.trouble.unwrap();
+    let trouble = log_status(&control).await.trouble.unwrap();
     assert!(trouble.contains("audit.key"), "{trouble}");
     assert!(
         !directory.path().join("audit.key").exists(),

@@ -11,7 +11,7 @@ use futures::{
     future::{join, join_all},
 };
 use quorate_database::{Lease, LeaseState, Postgres, SharedDatabase, query};
-use quorate_test_support::{postgres::PostgresServer, wait};
+use quorate_test_base::{postgres::PostgresServer, wait};
 use tokio::{sync::oneshot, time::timeout};
 
 use super::start;

@@ -2,7 +2,7 @@
 //! 2, 7.1 and 7.2.
 #![allow(clippy::unwrap_used)]
 
-use quorate_test_support::authenticator::{Answer, Authenticator, Said, text};
+use quorate_test_base::authenticator::{Answer, Authenticator, Said, text};
 use ring::{
     rand::SystemRandom,
     signature::{Ed25519KeyPair, KeyPair as _},
@@ -135,8 +135,9 @@ fn rejects_other_key_and_any_flipped_bit() {
     let mut device = Authenticator::new(b"c-1");
     let answer = device.signs(&text(&challenge_for([1; 32])), &valid_report());
     let right = assertion(&device, answer);
-    let judge =
-        |key: &[u8], it: &Assertion| verify_use(&site(), &challenge_for([1; 32]), key, 0, it);
+    let judge = |key: &[u8], assertion: &Assertion| {
+        verify_use(&site(), &challenge_for([1; 32]), key, 0, assertion)
+    };
     let others = Authenticator::new(b"c-1").key();
     assert_eq!(judge(&others, &right), Err(PasskeyError::Signature));
     let mut wrong = right.clone();
@@ -162,7 +163,8 @@ fn signature_counter_must_increase_unless_zero() {
         (7, 0, Err(PasskeyError::Counter)),
     ] {
         let mut device = Authenticator::new(b"c-1");
-        (device.counter, device.step) = (sent, 0);
+        device.counter = sent;
+        device.step = 0;
         let answer = device.signs(&text(&challenge_for([1; 32])), &valid_report());
         let assertion = assertion(&device, answer);
         let found = verify_use(

@@ -7,8 +7,10 @@ fn count(
     demand: impl Fn(u64) -> Demand,
     result: impl Fn(u64) -> PollResult,
 ) -> [usize; 3] {
-    let (mut schedule, start) = (PollSchedule::new(PollIntervals::default()), Instant::now());
-    let (mut now, mut counts) = (start, [0; 3]);
+    let mut schedule = PollSchedule::new(PollIntervals::default());
+    let start = Instant::now();
+    let mut now = start;
+    let mut counts = [0; 3];
     while now < start + Duration::from_secs(seconds) {
         let second = now.duration_since(start).as_secs();
         let depth = schedule.depth(demand(second), now);
@@ -28,7 +30,7 @@ fn healthy(_second: u64) -> PollResult {
         verdict: Verdict::Ok,
         leader: Some("n1".into()),
         answering: ["n1", "n2", "n3"].map(MemberId::from).into(),
-        has_problem: false,
+        has_issue: false,
         lacks_permission: false,
     }
 }
@@ -37,7 +39,7 @@ fn without_n3(second: u64) -> PollResult {
     PollResult {
         verdict: Verdict::AtRisk,
         answering: ["n1", "n2"].map(MemberId::from).into(),
-        has_problem: true,
+        has_issue: true,
         ..healthy(second)
     }
 }
@@ -68,7 +70,8 @@ fn polls_are_complete_while_a_change_runs() {
 
 #[test]
 fn failed_poll_makes_polls_active_until_it_is_judged() {
-    let (mut schedule, start) = (PollSchedule::new(PollIntervals::default()), Instant::now());
+    let mut schedule = PollSchedule::new(PollIntervals::default());
+    let start = Instant::now();
     let at = |seconds| start + Duration::from_secs(seconds);
     let interval =
         |schedule: &PollSchedule, seconds| schedule.interval(Demand::Nobody, at(seconds));
@@ -82,7 +85,7 @@ fn failed_poll_makes_polls_active_until_it_is_judged() {
 }
 
 #[test]
-fn looks_for_end_of_a_problem_less_and_less_often() {
+fn looks_for_end_of_a_issue_less_and_less_often() {
     let complete = |demand, seconds| count(seconds, move |_| demand, without_n3)[2];
     // After 0, 5, 10 and 20 s.
     assert_eq!(complete(Demand::Nobody, 21), 4);
@@ -110,7 +113,8 @@ fn looks_for_missing_permission_every_minute_while_viewed() {
 
 #[test]
 fn polls_again_soon_after_a_poll_without_result() {
-    let (mut schedule, start) = (PollSchedule::new(PollIntervals::default()), Instant::now());
+    let mut schedule = PollSchedule::new(PollIntervals::default());
+    let start = Instant::now();
     let at = |seconds| start + Duration::from_secs(seconds);
     schedule.record(at(0), Depth::Complete, healthy(0));
     assert_eq!(
@@ -126,10 +130,11 @@ fn polls_again_soon_after_a_poll_without_result() {
 
 #[test]
 fn complete_poll_follows_each_request() {
-    let (mut schedule, start) = (PollSchedule::new(PollIntervals::default()), Instant::now());
+    let mut schedule = PollSchedule::new(PollIntervals::default());
+    let start = Instant::now();
     let at = |seconds| start + Duration::from_secs(seconds);
     schedule.record(at(0), Depth::Complete, healthy(0));
-    // Without a problem, opening the page changes nothing.
+    // Without an issue, opening the page changes nothing.
     schedule.open(at(1));
     assert_eq!(schedule.depth(Demand::Viewer, at(2)), Depth::Evidence);
     schedule.request_complete(at(3));
