@@ -1,165 +1,104 @@
-//! The audit log: entries (oldest first), checkpoints, keys, proofs and exports.
+//! The audit log: entries, checkpoints, keys, proofs and exports.
 
-use axum::{
-    Json,
-    extract::{Extension, Path, Request, State},
-    http::header,
-    response::{IntoResponse, Response},
+use quorate_api::{
+    ExportFormat, ReportLanguage,
+    endpoints::{
+        AcknowledgeAudit, ExportAudit, GetAuditCheckpoint, GetAuditKeys, GetAuditProof,
+        GetAuditStatus, ListAuditEntries,
+    },
 };
-use quorate_control::{Doubt, Format, Language, Operator};
-use quorate_model::audit::{EntryKind, Filter, Outcome};
+use quorate_control::{Doubt, Format, Language};
+use quorate_model::audit::Filter;
 
-use super::{
-    body::Fields,
-    page::{self, Query},
-};
-use crate::http::{audit_files, guards::problems::HttpError, state::Console};
+use super::call::{RestCall, RestResult, json, page, raw};
+use crate::http::{audit_files, guards::problems::HttpError};
 
-pub async fn list(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let query = Query::of(
-        &request,
-        &[
-            "from", "to", "cluster", "actor", "change", "text", "after", "limit",
-        ],
-    )?;
+pub(super) async fn list(call: RestCall<ListAuditEntries>) -> RestResult<ListAuditEntries> {
+    let query = call.query;
     let filter = Filter {
-        from: query.time("from")?,
-        to: query.time("to")?,
-        cluster: query.text("cluster").map(str::to_owned),
-        actor: query.text("actor").map(str::to_owned),
-        change: query.text("change").map(str::to_owned),
-        text: query.text("text").map(str::to_owned),
+        from: query.from,
+        to: query.to,
+        cluster: query.cluster,
+        actor: query.actor,
+        change: query.change,
+        text: query.text,
         ..Filter::default()
     };
-    let after = query.number("after")?.unwrap_or(0);
-    Ok(page::page(
-        console
-            .control
-            .audit_log
-            .entries(&operator, &filter, after, query.limit()?)
-            .await?,
-    ))
-}
-
-/// The newest signed checkpoint, verbatim.
-pub async fn checkpoint(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    Query::of(&request, &[])?;
-    let note = console.control.audit_log.checkpoint(&operator).await?;
-    note.map(text).ok_or_else(HttpError::not_found)
-}
-
-/// All public keys that have signed the log, one per line.
-pub async fn keys(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    Query::of(&request, &[])?;
-    let keys = console.control.audit_log.keys(&operator).await?;
-    Ok(text(keys.iter().map(|key| format!("{key}\n")).collect()))
-}
-
-fn text(text: String) -> Response {
-    ([(header::CONTENT_TYPE, "text/plain; charset=utf-8")], text).into_response()
-}
-
-/// How far the log is signed and copied, and its problems.
-pub async fn status(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    Query::of(&request, &[])?;
-    Ok(Json(console.control.audit_log.status(&operator).await?).into_response())
-}
-
-pub async fn proof(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(seq): Path<String>,
-) -> Result<Response, HttpError> {
-    let seq = audit_files::number(&seq)?;
-    let (proof, _) = console.control.audit_log.proof(&operator, seq).await?;
-    Ok(audit_files::proof_of(seq, proof))
-}
-
-/// Acknowledges that the log was truncated, changed or replaced, so that it is signed again, or
-/// confirms the clock.
-pub async fn acknowledge(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let mut fields = Fields::of(request).await?;
-    let reason = fields.text("reason")?.unwrap_or_default();
-    let doubt = if fields.flag("clock")? {
-        Doubt::Clock
-    } else {
-        Doubt::Log
-    };
-    fields.end(&["reason", "clock"])?;
-    let entry = console
-        .control
-        .audit_administration
-        .acknowledge(&operator, doubt, &reason)
-        .await?;
-    Ok(Json(entry).into_response())
-}
-
-const FIELDS: &[&str] = &[
-    "format", "language", "from", "to", "cluster", "actor", "kind", "outcome", "change", "text",
-    "size",
-];
-
-pub async fn export(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let mut fields = Fields::of(request).await?;
-    let format = parsed(&mut fields, "format", Format::parse, audit_files::FORMATS)?;
-    let language = parsed(&mut fields, "language", Language::parse, "Use en or zh.")?;
-    let kinds = "Use intent, outcome, refusal, access or console.";
-    let outcomes = "Use succeeded, failed, refused or unknown.";
-    let filter = Filter {
-        from: fields.time("from")?,
-        to: fields.time("to")?,
-        cluster: fields.text("cluster")?,
-        actor: fields.text("actor")?,
-        kinds: parsed(&mut fields, "kind", EntryKind::parse, kinds)?
-            .into_iter()
-            .collect(),
-        outcome: parsed(&mut fields, "outcome", Outcome::parse, outcomes)?,
-        change: fields.text("change")?,
-        text: fields.text("text")?,
-    };
-    let size = fields.number("size")?;
-    fields.end(FIELDS)?;
-    let form = (
-        language.unwrap_or_default(),
-        format.unwrap_or(Format::Bundle),
+    let entries = call.console.control.audit_log.entries(
+        &call.operator,
+        &filter,
+        query.after.unwrap_or(0),
+        query.limit.get(),
     );
-    audit_files::export(&console, &operator, form, &filter, size).await
+    Ok(page(entries.await?))
 }
 
-/// A field with one of a few values; `hint` names them.
-fn parsed<T>(
-    fields: &mut Fields,
-    name: &str,
-    parse: fn(&str) -> Option<T>,
-    hint: &str,
-) -> Result<Option<T>, HttpError> {
-    let Some(text) = fields.text(name)? else {
-        return Ok(None);
+pub(super) async fn checkpoint(
+    call: RestCall<GetAuditCheckpoint>,
+) -> RestResult<GetAuditCheckpoint> {
+    let audit_log = &call.console.control.audit_log;
+    let note = audit_log.checkpoint(&call.operator).await?;
+    note.map(raw).ok_or_else(HttpError::not_found)
+}
+
+pub(super) async fn keys(call: RestCall<GetAuditKeys>) -> RestResult<GetAuditKeys> {
+    let keys = call.console.control.audit_log.keys(&call.operator).await?;
+    let lines: String = keys.iter().map(|key| format!("{key}\n")).collect();
+    Ok(raw(lines))
+}
+
+pub(super) async fn status(call: RestCall<GetAuditStatus>) -> RestResult<GetAuditStatus> {
+    let audit_log = &call.console.control.audit_log;
+    Ok(json(audit_log.status(&call.operator).await?))
+}
+
+pub(super) async fn proof(call: RestCall<GetAuditProof>) -> RestResult<GetAuditProof> {
+    let audit_log = &call.console.control.audit_log;
+    let (proof, _) = audit_log.proof(&call.operator, call.path.seq).await?;
+    Ok(raw(audit_files::proof_of(call.path.seq, proof)))
+}
+
+pub(super) async fn acknowledge(
+    mut call: RestCall<AcknowledgeAudit>,
+) -> RestResult<AcknowledgeAudit> {
+    let body = call.body().await?;
+    let doubt = if body.clock { Doubt::Clock } else { Doubt::Log };
+    let administration = &call.console.control.audit_administration;
+    let entry = administration.acknowledge(&call.operator, doubt, &body.reason);
+    Ok(json(entry.await?))
+}
+
+pub(super) async fn export(mut call: RestCall<ExportAudit>) -> RestResult<ExportAudit> {
+    let body = call.body().await?;
+    let format = match body.format.unwrap_or(ExportFormat::Bundle) {
+        ExportFormat::Bundle => Format::Bundle,
+        ExportFormat::Jsonl => Format::Jsonl,
+        ExportFormat::Csv => Format::Csv,
+        ExportFormat::Pdf => Format::Pdf,
+        ExportFormat::Zip => Format::Zip,
+        ExportFormat::Ocsf => Format::Ocsf,
     };
-    let unknown = || HttpError::malformed(format!("`{name}` is not valid."), hint);
-    parse(&text).map(Some).ok_or_else(unknown)
+    let language = match body.language.unwrap_or(ReportLanguage::En) {
+        ReportLanguage::En => Language::English,
+        ReportLanguage::Zh => Language::Chinese,
+    };
+    let filter = Filter {
+        from: body.from,
+        to: body.to,
+        cluster: body.cluster,
+        actor: body.actor,
+        outcome: body.outcome,
+        change: body.change,
+        text: body.text,
+        kinds: body.kind.into_iter().collect(),
+    };
+    let file = audit_files::export(
+        &call.console,
+        &call.operator,
+        language,
+        format,
+        &filter,
+        body.size,
+    );
+    Ok(raw(file.await?))
 }

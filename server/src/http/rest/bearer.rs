@@ -45,7 +45,7 @@ pub async fn operator(
 ) -> Result<Operator, HttpError> {
     console.control.access.require_not_suspended().await?;
     if break_glass::is_break_glass(console) {
-        break_glass::by_bearer(console, headers, source).await
+        break_glass::by_bearer(console, bearer_token(headers), source).await
     } else {
         by_api_token(console, headers, source).await
     }
@@ -67,7 +67,7 @@ fn api_token(headers: &HeaderMap) -> Option<Secret> {
 }
 
 /// The token in `Authorization: Bearer …`; `None` if there are two such headers.
-pub fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let mut values = headers.get_all(header::AUTHORIZATION).iter();
     let (value, None) = (values.next()?.to_str().ok()?, values.next()) else {
         return None;

@@ -1,102 +1,78 @@
-//! The visible clusters, and the view of one cluster.
+//! Clusters, their groups, their issues and their activity.
 
-use axum::{
-    Json,
-    extract::{Extension, Path, Request, State},
-    response::{IntoResponse, Response},
+use quorate_api::{
+    ClusterItem, IssueItem, List,
+    endpoints::{GetCluster, GetGroup, ListActivity, ListClusters, ListGroups, ListIssues},
 };
-use quorate_control::Operator;
-use quorate_model::{ClusterName, ClusterSummary, Issue, Kind, Leader, Quorum, Verdict};
-use serde::Serialize;
+use quorate_model::ActivityQuery;
 
-use super::{
-    groups,
-    page::{self, Query},
-};
-use crate::http::{guards::problems::HttpError, state::Console};
+use super::call::{RestCall, RestResult, all, json, page};
 
-/// One item of the list. A multi-group program has no single leader and no single quorum.
-#[derive(Serialize)]
-struct ClusterItem {
-    name: ClusterName,
-    kind: Kind,
-    version: Option<String>,
-    tags: Vec<String>,
-    sentence: String,
-    verdict: Verdict,
-    leader: Option<Leader>,
-    leader_name: Option<String>,
-    quorum: Option<Quorum>,
-    worst_lag: Option<u64>,
-    issues: Vec<Issue>,
-    age_ms: Option<u64>,
-}
-
-impl ClusterItem {
-    fn of(cluster: ClusterSummary, many: bool) -> Self {
-        let leader = cluster.leader.member.as_ref().filter(|_| !many);
-        Self {
-            leader_name: leader.map(|id| cluster.name_of(id).to_owned()),
-            name: cluster.name,
-            kind: cluster.kind,
-            version: cluster.version,
-            tags: cluster.tags,
-            sentence: cluster.sentence,
-            verdict: cluster.verdict,
-            leader: (!many).then_some(cluster.leader),
-            quorum: (!many).then_some(cluster.quorum),
-            worst_lag: cluster.worst_lag,
-            issues: cluster.issues,
-            age_ms: cluster.age_ms,
-        }
+pub(super) async fn list(call: RestCall<ListClusters>) -> RestResult<ListClusters> {
+    let monitor = &call.console.control.monitor;
+    monitor.refresh(&call.operator, None).await;
+    let mut clusters = monitor.fleet(&call.operator).into_iter();
+    if let Some(after) = &call.query.after {
+        clusters.find(|cluster| cluster.name.as_str() == after);
     }
-}
-
-pub async fn list(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let query = Query::of(&request, &["limit", "after"])?;
-    let limit = usize::try_from(query.limit()?).unwrap_or(usize::MAX);
-    console.control.monitor.refresh(&operator, None).await;
-    let mut lines: Vec<ClusterItem> = console
-        .control
-        .monitor
-        .fleet(&operator)
-        .into_iter()
+    let items: Vec<ClusterItem> = clusters
+        .by_ref()
+        .take(usize::try_from(call.query.limit.get()).unwrap_or(usize::MAX))
         .map(|cluster| {
-            let many = console.control.monitor.is_multi_group(&cluster.name);
-            ClusterItem::of(cluster, many)
+            let is_multi_group = monitor.is_multi_group(&cluster.name);
+            ClusterItem::new(cluster, is_multi_group)
         })
         .collect();
-    let Some(after) = query.text("after") else {
-        return Ok(paged(lines, limit));
+    let next = clusters
+        .next()
+        .and(items.last())
+        .map(|last| last.name.to_string());
+    Ok(json(List { items, next }))
+}
+
+pub(super) async fn get(call: RestCall<GetCluster>) -> RestResult<GetCluster> {
+    let monitor = &call.console.control.monitor;
+    Ok(json(monitor.view(&call.operator, &call.path.name).await?))
+}
+
+pub(super) async fn list_groups(call: RestCall<ListGroups>) -> RestResult<ListGroups> {
+    let query = call.query;
+    let groups = call.console.control.monitor.groups(
+        &call.operator,
+        &call.path.name,
+        query.class,
+        query.q.as_deref(),
+        query.after.as_deref(),
+        query.limit.get(),
+    );
+    Ok(page(groups.await?))
+}
+
+pub(super) async fn get_group(call: RestCall<GetGroup>) -> RestResult<GetGroup> {
+    let GetGroup { name, group } = &call.path;
+    let monitor = &call.console.control.monitor;
+    Ok(json(monitor.group_view(&call.operator, name, group).await?))
+}
+
+pub(super) async fn list_issues(call: RestCall<ListIssues>) -> RestResult<ListIssues> {
+    let monitor = &call.console.control.monitor;
+    monitor.refresh(&call.operator, None).await;
+    let issues = monitor
+        .issues(&call.operator)
+        .into_iter()
+        .map(|(cluster, issue)| IssueItem { cluster, issue });
+    Ok(all(issues))
+}
+
+pub(super) async fn list_activity(call: RestCall<ListActivity>) -> RestResult<ListActivity> {
+    let query = ActivityQuery {
+        cluster: call.query.cluster,
+        from: call.query.from,
+        to: call.query.to,
+        kinds: call.query.kind.unwrap_or_default().0,
+        after: call.query.after,
+        limit: call.query.limit.get(),
     };
-    let passed = lines.iter().position(|line| line.name.as_str() == after);
-    let rest = lines.split_off(passed.map_or(lines.len(), |index| index + 1));
-    Ok(paged(rest, limit))
-}
-
-fn paged(mut lines: Vec<ClusterItem>, limit: usize) -> Response {
-    let more = lines.len() > limit;
-    lines.truncate(limit);
-    let next = lines
-        .last()
-        .filter(|_| more)
-        .map(|line| line.name.0.clone());
-    Json(page::Items { items: lines, next }).into_response()
-}
-
-pub async fn view(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(name): Path<String>,
-    request: Request,
-) -> Result<Json<serde_json::Value>, HttpError> {
-    Query::of(&request, &[])?;
-    let view = console.control.monitor.view(&operator, &name).await?;
-    groups::view_json(&view)
-        .map(Json)
-        .map_err(|_| HttpError::internal())
+    let monitor = &call.console.control.monitor;
+    Ok(page(monitor.activity(&call.operator, &query).await?))
 }

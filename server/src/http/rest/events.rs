@@ -1,45 +1,44 @@
 //! The view of one cluster as an event stream, or of one group in a multi-group program
 //! (`?group=`).
 
-use axum::{
-    extract::{Extension, Path, Request, State},
-    http::HeaderMap,
-    response::Response,
-};
+use quorate_api::{ClusterResponse, endpoints::WatchCluster};
 use quorate_control::{Attention, ControlError, Operator};
 use quorate_model::ClusterView;
 
-use super::{groups, page::Query};
+use super::call::{RestCall, RestResult, raw};
 use crate::http::{
-    guards::problems::HttpError,
     live::{
         events::PAUSE,
-        live_documents::{Render, Source},
-        merge::Format,
-        stream::{self, CheckAccess, Content, Ids},
+        live_documents::{DocumentSource, Render},
+        merge::PatchFormat,
+        stream::{self, CheckAccess, Ids, StreamContent},
     },
     state::Console,
 };
 
-pub async fn stream(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(name): Path<String>,
-    headers: HeaderMap,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let group = Query::of(&request, &["group"])?
-        .text("group")
-        .map(str::to_owned);
+pub(super) async fn stream(call: RestCall<WatchCluster>) -> RestResult<WatchCluster> {
+    // A client that reconnects gets a full snapshot, with an ID above its last one.
+    let last_id = call.last_event_id().unwrap_or(0);
+    let RestCall {
+        console,
+        operator,
+        path: WatchCluster { name },
+        query,
+        ..
+    } = call;
+    let group = query.group;
     // All users who may see the cluster share the document, so this checks that `operator` may.
     show(&console, &operator, &name, group.as_deref()).await?;
     let slot = stream::take_slot(&console, &operator)?;
-    let target = groups::target(&name, group.as_deref());
+    let target = match &group {
+        None => name.clone(),
+        Some(group) => format!("{name}/{group}"),
+    };
     let (shared, reader, followed) = (console.clone(), operator.clone(), target.clone());
     let subscribe = move || shared.control.monitor.ticks(&reader, Some(&followed));
-    let source = Source {
+    let source = DocumentSource {
         key: format!("rest {target}"),
-        format: Format::Rest,
+        format: PatchFormat::Rest,
         render: render(&console, &operator, name, group),
         subscribe: Box::new(subscribe),
         pause: PAUSE,
@@ -58,14 +57,14 @@ pub async fn stream(
             Ok(())
         })
     });
-    let content = Content {
+    let content = StreamContent {
         documents: vec![(0, document)],
-        ids: Ids::Counted(last_seen(&headers)),
+        ids: Ids::Counted(last_id),
         check_access,
         viewers: vec![viewer],
         slots: vec![slot],
     };
-    Ok(stream::open(&console, content, String::new()))
+    Ok(raw(stream::open(&console, content, String::new())))
 }
 
 fn render(console: &Console, operator: &Operator, name: String, group: Option<String>) -> Render {
@@ -75,17 +74,11 @@ fn render(console: &Console, operator: &Operator, name: String, group: Option<St
         let (name, group) = (name.clone(), group.clone());
         Box::pin(async move {
             let view = show(&console, &operator, &name, group.as_deref()).await?;
-            groups::view_json(&view).map_err(|_| ControlError::Internal {
+            serde_json::to_value(ClusterResponse::from(view)).map_err(|_| ControlError::Internal {
                 doing: "writing a cluster as JSON",
             })
         })
     })
-}
-
-/// A client that reconnects gets a full snapshot, with an id above its last one.
-fn last_seen(headers: &HeaderMap) -> u64 {
-    let id = headers.get("last-event-id").and_then(|id| id.to_str().ok());
-    id.and_then(|id| id.parse().ok()).unwrap_or(0)
 }
 
 async fn show(

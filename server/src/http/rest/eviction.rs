@@ -1,24 +1,19 @@
 //! The admission webhook of Kubernetes: a pod may be evicted once its members are in maintenance.
-//!
-//! Every denial has the status code 429, because `kubectl drain` retries only that one.
 
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::time::Duration;
 
-use axum::{
-    Json,
-    extract::{Extension, Request, State},
+use quorate_api::{
+    AdmissionRequest, AdmissionReviewResponse, StartMaintenanceRequest, endpoints::ReviewEviction,
 };
-use parking_lot::Mutex;
 use quorate_control::{ControlError, Operator};
 use quorate_model::{Expect, Level, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget};
-use serde::Deserialize;
-use serde_json::{Value, json};
 use tokio::sync::watch;
 
-use super::{body::Fields, maintenance::DEFAULT_DURATION_MS, page::Query};
-use crate::{
-    configuration::TimeSpan,
-    http::{guards::problems::HttpError, state::Console},
+use super::call::{RestCall, RestResult, json};
+use crate::http::{
+    evictions::{EvictionAttempt, EvictionKey},
+    guards::problems::HttpError,
+    state::Console,
 };
 
 /// The API server's default timeout. If it expires, the eviction fails and is not retried.
@@ -32,39 +27,20 @@ const UNCHECKED: &str =
     "Quorate does not check evictions of pods in which it knows no member, and has allowed one.";
 const OUTDATED: &str = "The cluster has changed since Quorate checked this pod.";
 
-/// The `request` of an `AdmissionReview`, without the fields that do not matter here.
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Eviction {
-    uid: String,
-    namespace: String,
-    name: String,
-    dry_run: Option<bool>,
-    #[serde(default)]
-    object: Value,
-}
-
-impl Eviction {
-    /// `kubectl drain --dry-run=server` sets only the option inside the object.
-    fn is_dry_run(&self) -> bool {
-        let option = self.object.pointer("/deleteOptions/dryRun/0");
-        self.dry_run == Some(true) || option.is_some()
-    }
-
-    fn maintenance(&self) -> MaintenanceRequest {
-        let (namespace, name) = (self.namespace.clone(), self.name.clone());
-        let pod = format!("{namespace}/{name}");
-        MaintenanceRequest {
-            target: MaintenanceTarget::Pod { namespace, name },
-            duration_ms: DEFAULT_DURATION_MS,
-            reason: format!("Eviction of the pod {pod}"),
-            ticket: None,
-            holder: Some(pod),
-            wait_ms: None,
-            force: false,
-            expect: Expect::Restart,
-            boot_id: None,
-        }
+fn maintenance_for(eviction: &AdmissionRequest) -> MaintenanceRequest {
+    let namespace = eviction.namespace.clone();
+    let name = eviction.name.clone();
+    let pod = format!("{namespace}/{name}");
+    MaintenanceRequest {
+        target: MaintenanceTarget::Pod { namespace, name },
+        duration_ms: StartMaintenanceRequest::DEFAULT_DURATION_MS,
+        reason: format!("Eviction of the pod {pod}"),
+        ticket: None,
+        holder: Some(pod),
+        wait_ms: None,
+        force: false,
+        expect: Expect::Restart,
+        boot_id: None,
     }
 }
 
@@ -74,65 +50,33 @@ enum Allowed {
     NoKnownMember,
 }
 
-/// The ID of the maintenance, or the reason for the denial; `None` until it is decided.
-type Attempt = watch::Receiver<Option<Result<String, String>>>;
-/// The caller and the pod.
-type AttemptKey = (String, Option<String>);
-
-/// The attempts whose result has not been delivered: at most one for each caller and member.
-#[derive(Clone, Default)]
-pub struct Evictions(Arc<Mutex<HashMap<AttemptKey, Attempt>>>);
-
-impl Evictions {
-    /// Removes an attempt. Returns false if it was delivered or withdrawn before.
-    fn take(&self, key: &AttemptKey, attempt: &Attempt) -> bool {
-        let mut attempts = self.0.lock();
-        let is_kept = attempts.get(key).is_some_and(|it| it.same_channel(attempt));
-        is_kept && attempts.remove(key).is_some()
-    }
-}
-
-pub async fn review(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Json<Value>, HttpError> {
-    let query = Query::of(&request, &["timeout"])?;
-    let timeout = query.text("timeout");
-    let timeout = timeout.and_then(|text| text.parse::<TimeSpan>().ok());
-    let timeout = timeout.map_or(DEFAULT_TIMEOUT, |it| it.duration().min(DEFAULT_TIMEOUT));
-    let eviction = Fields::of(request).await?.value("request");
-    let eviction: Eviction = serde_json::from_value(eviction).map_err(|_| {
-        HttpError::malformed(
-            "The body is not an AdmissionReview.",
-            "Send `request` with `uid`, `namespace` and `name`.",
-        )
-    })?;
-    let decided = tokio::time::timeout(timeout * 7 / 10, decide(&console, &operator, &eviction));
-    let response = match decided.await.unwrap_or_else(|_| Err(UNDECIDED.to_owned())) {
-        Ok(Allowed::MayStop) => json!({ "uid": eviction.uid, "allowed": true }),
+pub(super) async fn review(mut call: RestCall<ReviewEviction>) -> RestResult<ReviewEviction> {
+    let eviction = call.body().await?.request;
+    let timeout = call
+        .query
+        .timeout
+        .and_then(|text| humantime::parse_duration(&text).ok())
+        .map_or(DEFAULT_TIMEOUT, |timeout| timeout.min(DEFAULT_TIMEOUT));
+    let decision = decide(&call.console, &call.operator, &eviction);
+    let decision = tokio::time::timeout(timeout * 7 / 10, decision)
+        .await
+        .unwrap_or_else(|_| Err(UNDECIDED.to_owned()));
+    Ok(json(match decision {
+        Ok(Allowed::MayStop) => AdmissionReviewResponse::allow(eviction.uid, Vec::new()),
         Ok(Allowed::NoKnownMember) => {
-            json!({ "uid": eviction.uid, "allowed": true, "warnings": [UNCHECKED] })
+            AdmissionReviewResponse::allow(eviction.uid, vec![UNCHECKED.to_owned()])
         }
-        Err(message) => json!({
-            "uid": eviction.uid,
-            "allowed": false,
-            "status": { "code": 429, "reason": "TooManyRequests", "message": message },
-        }),
-    };
-    Ok(Json(json!({
-        "apiVersion": "admission.k8s.io/v1",
-        "kind": "AdmissionReview",
-        "response": response,
-    })))
+        Err(message) => AdmissionReviewResponse::deny(eviction.uid, message),
+    }))
 }
 
 async fn decide(
     console: &Console,
     operator: &Operator,
-    eviction: &Eviction,
+    eviction: &AdmissionRequest,
 ) -> Result<Allowed, String> {
-    let (maintenance, request) = (&console.control.maintenance, eviction.maintenance());
+    let maintenance = &console.control.maintenance;
+    let request = maintenance_for(eviction);
     let preview = match maintenance
         .preview(operator, &request.target, request.expect)
         .await
@@ -148,11 +92,9 @@ async fn decide(
         };
     }
     let key = (operator.actor.subject.clone(), request.holder.clone());
-    let mut attempt = {
-        let mut attempts = console.evictions.0.lock();
-        let begin = || begin(console.clone(), operator.clone(), request, key.clone());
-        attempts.entry(key.clone()).or_insert_with(begin).clone()
-    };
+    let mut attempt = console.evictions.get_or_begin(&key, || {
+        begin(console.clone(), operator.clone(), request, key.clone())
+    });
     let earlier = attempt.borrow().clone();
     if let Some(Ok(id)) = earlier
         && !maintenance
@@ -163,7 +105,7 @@ async fn decide(
         return Err(OUTDATED.to_owned());
     }
     let decided = attempt.wait_for(Option::is_some).await;
-    let decided = decided.ok().and_then(|it| it.clone());
+    let decided = decided.ok().and_then(|result| result.clone());
     match (console.evictions.take(&key, &attempt), decided) {
         (true, Some(result)) => result.map(|_id| Allowed::MayStop),
         _ => Err(UNDECIDED.to_owned()),
@@ -175,8 +117,8 @@ fn begin(
     console: Console,
     operator: Operator,
     request: MaintenanceRequest,
-    key: AttemptKey,
-) -> Attempt {
+    key: EvictionKey,
+) -> EvictionAttempt {
     let (sender, attempt) = watch::channel(None);
     let own = attempt.clone();
     tokio::spawn(async move {
@@ -188,7 +130,7 @@ fn begin(
         // No eviction was allowed, so the restart that would end the maintenance never comes.
         if console.evictions.take(&key, &own)
             && let Ok(id) = granted
-            && earlier.iter().all(|it| it.id != id)
+            && earlier.iter().all(|open| open.id != id)
         {
             let end = maintenance.end(&operator, &id, MaintenanceEnd::CONFIRM);
             if let Err(error) = end.await {
@@ -215,7 +157,10 @@ async fn grant(
 /// The message that `kubectl drain` prints.
 fn denial(error: ControlError) -> String {
     let problem = HttpError::from(error).0;
-    let refusal = problem.checks.iter().find(|it| it.level == Level::Refuse);
+    let refusal = problem
+        .checks
+        .iter()
+        .find(|check| check.level == Level::Refuse);
     match refusal {
         Some(check) => check.text.clone(),
         None => problem.with_hint(),

@@ -1,198 +1,162 @@
-//! Plans: preview, submit, the decisions of people, and their progress.
+//! Plans: preview, submit, the decisions of people, and what a recovery needs in addition.
 
-use axum::{
-    Json,
-    extract::{Extension, Path, Request, State},
-    http::StatusCode,
-    response::{IntoResponse as _, Response},
+use std::io;
+
+use futures::TryStreamExt as _;
+use quorate_api::endpoints::{
+    ApprovePlan, CancelPlan, ClaimPlan, ConfirmPlan, DenyPlan, GetPlan, GetRecoveryOptions,
+    ListPlans, PausePlan, ResumePlan, SubmitPlan, UploadSnapshot,
 };
-use quorate_control::Operator;
-use quorate_model::{Expect, Goal, Plan, PlanRequest};
+use quorate_control::Decision;
+use quorate_model::PlanRequest;
 
-use super::{
-    body::Fields,
-    changes,
-    page::{self, Query},
-    uninterrupted,
-};
-use crate::http::{guards::problems::HttpError, state::Console};
+use super::call::{RestCall, RestResult, all, dry_run, json, page, raw, uninterrupted};
+use crate::http::guards::oversize;
 
-const GOAL_FIELDS: &[&str] = &[
-    "member",
-    "with",
-    "voters",
-    "remove",
-    "zone",
-    "version",
-    "expect",
-    "from",
-    "from_snapshot",
-];
-const OTHER_FIELDS: &[&str] = &[
-    "goal", "group", "revision", "digest", "reason", "ticket", "dry_run",
-];
-
-/// The last segment of the routes that [`decide`] serves.
-#[derive(Clone, Copy)]
-pub enum PlanCommand {
-    Pause,
-    Resume,
-    Cancel,
-    Confirm,
-    Claim,
-    Approve,
-    Deny,
-}
-
-pub async fn submit(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(name): Path<String>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let key = changes::idempotency_key(request.headers())?;
-    let mut fields = Fields::of(request).await?;
-    let request = PlanRequest {
-        goal: goal(&mut fields)?,
-        group: fields.text("group")?,
-        revision: fields.text("revision")?,
-        digest: fields.text("digest")?,
-        reason: fields.text("reason")?.unwrap_or_default(),
-        ticket: fields.text("ticket")?,
-    };
-    let is_dry_run = fields.flag("dry_run")?;
-    fields.end(&[OTHER_FIELDS, GOAL_FIELDS].concat())?;
+pub(super) async fn submit(mut call: RestCall<SubmitPlan>) -> RestResult<SubmitPlan> {
+    let key = call.idempotency_key()?;
+    let body = call.body().await?;
+    let is_dry_run = body.dry_run;
+    let request = PlanRequest::try_from(body)?;
     if is_dry_run {
-        let (plans, group) = (&console.control.plans, request.group.as_deref());
-        let preview = plans
-            .preview(&operator, &name, group, &request.goal)
-            .await?;
-        return Ok(Json(preview).into_response());
+        let preview = call.console.control.plans.preview(
+            &call.operator,
+            &call.path.name,
+            request.group.as_deref(),
+            &request.goal,
+        );
+        return Ok(dry_run(preview.await?));
     }
     let submit = async move {
-        let plans = &console.control.plans;
+        let plans = &call.console.control.plans;
         plans
-            .submit_with_key(&operator, &name, &request, key.as_deref())
+            .submit_with_key(&call.operator, &call.path.name, &request, key.as_deref())
             .await
     };
-    Ok((StatusCode::ACCEPTED, Json(uninterrupted(submit).await?)).into_response())
+    Ok(json(uninterrupted(submit).await?))
 }
 
-fn goal(fields: &mut Fields) -> Result<Goal, HttpError> {
-    let name = fields.text("goal")?.unwrap_or_default();
-    let needs = |what: &str| {
-        HttpError::malformed(
-            format!("The goal `{name}` needs {what}."),
-            "Add it to the request.",
-        )
+pub(super) async fn get(call: RestCall<GetPlan>) -> RestResult<GetPlan> {
+    let plans = &call.console.control.plans;
+    Ok(json(plans.get(&call.operator, &call.path.id).await?))
+}
+
+pub(super) async fn list(call: RestCall<ListPlans>) -> RestResult<ListPlans> {
+    let plans = &call.console.control.plans;
+    if !call.query.open {
+        let listed = plans.list(
+            &call.operator,
+            call.query.cluster.as_deref(),
+            call.query.after.as_deref(),
+            call.query.limit.get(),
+        );
+        return Ok(page(listed.await?));
+    }
+    let mut open = plans.open(&call.operator);
+    if let Some(cluster) = &call.query.cluster {
+        open.retain(|plan| plan.cluster.as_str() == cluster);
+    }
+    Ok(all(open))
+}
+
+pub(super) async fn pause(mut call: RestCall<PausePlan>) -> RestResult<PausePlan> {
+    let decision = call.decision().await?;
+    let pause = async move {
+        let plans = &call.console.control.plans;
+        plans.pause(&call.operator, &call.path.id, &decision).await
     };
-    let goal = match name.as_str() {
-        "replace" => Goal::Replace {
-            member: fields.text("member")?.ok_or_else(|| needs("`member`"))?,
-            with: fields.texts("with")?.unwrap_or_default(),
-        },
-        "resize" => Goal::Resize {
-            voters: fields
-                .number("voters")?
-                .and_then(|voters| u32::try_from(voters).ok())
-                .ok_or_else(|| needs("a valid number of `voters`"))?,
-            remove: fields.texts("remove")?.unwrap_or_default(),
-            with: fields.texts("with")?.unwrap_or_default(),
-        },
-        "evacuate" => Goal::Evacuate {
-            zone: fields.text("zone")?.ok_or_else(|| needs("`zone`"))?,
-            with: fields.texts("with")?.unwrap_or_default(),
-        },
-        "restart" => Goal::Restart {
-            version: fields.text("version")?,
-            expect: super::maintenance::expect(fields)?.unwrap_or(Expect::Restart),
-        },
-        "defragment" => Goal::Defragment,
-        "recover" => recover(fields)?,
-        other => {
-            let other = page::short(other);
-            return Err(HttpError::malformed(
-                format!("`goal` is \"{other}\", which does not exist."),
-                "Known goals are: replace, resize, evacuate, restart, defragment, recover.",
-            ));
+    Ok(json(uninterrupted(pause).await?))
+}
+
+pub(super) async fn resume(mut call: RestCall<ResumePlan>) -> RestResult<ResumePlan> {
+    let decision = call.decision().await?;
+    let resume = async move {
+        let plans = &call.console.control.plans;
+        plans.resume(&call.operator, &call.path.id, &decision).await
+    };
+    Ok(json(uninterrupted(resume).await?))
+}
+
+pub(super) async fn cancel(mut call: RestCall<CancelPlan>) -> RestResult<CancelPlan> {
+    let decision = call.decision().await?;
+    let cancel = async move {
+        let plans = &call.console.control.plans;
+        plans.cancel(&call.operator, &call.path.id, &decision).await
+    };
+    Ok(json(uninterrupted(cancel).await?))
+}
+
+pub(super) async fn confirm(mut call: RestCall<ConfirmPlan>) -> RestResult<ConfirmPlan> {
+    let body = call.body().await?;
+    let decision = Decision {
+        reason: body.reason.unwrap_or_default(),
+        digest: body.digest,
+    };
+    let confirm = async move {
+        let plans = &call.console.control.plans;
+        plans
+            .confirm(&call.operator, &call.path.id, body.step, &decision)
+            .await
+    };
+    Ok(json(uninterrupted(confirm).await?))
+}
+
+pub(super) async fn claim(mut call: RestCall<ClaimPlan>) -> RestResult<ClaimPlan> {
+    let decision = call.decision().await?;
+    let claim = async move {
+        let plans = &call.console.control.plans;
+        plans.claim(&call.operator, &call.path.id, &decision).await
+    };
+    Ok(json(uninterrupted(claim).await?))
+}
+
+pub(super) async fn approve(mut call: RestCall<ApprovePlan>) -> RestResult<ApprovePlan> {
+    let decision = call.decision().await?;
+    let approve = async move {
+        let plans = &call.console.control.plans;
+        plans
+            .approve(&call.operator, &call.path.id, &decision)
+            .await
+    };
+    Ok(json(uninterrupted(approve).await?))
+}
+
+pub(super) async fn deny(mut call: RestCall<DenyPlan>) -> RestResult<DenyPlan> {
+    let decision = call.decision().await?;
+    let deny = async move {
+        let plans = &call.console.control.plans;
+        plans.deny(&call.operator, &call.path.id, &decision).await
+    };
+    Ok(json(uninterrupted(deny).await?))
+}
+
+pub(super) async fn recovery_options(
+    call: RestCall<GetRecoveryOptions>,
+) -> RestResult<GetRecoveryOptions> {
+    let options = call.console.control.plans.recovery_options(
+        &call.operator,
+        &call.path.name,
+        call.query.group.as_deref(),
+    );
+    Ok(json(options.await?))
+}
+
+pub(super) async fn upload_snapshot(
+    mut call: RestCall<UploadSnapshot>,
+) -> RestResult<UploadSnapshot> {
+    let mut body = call.raw_body().into_data_stream();
+    let upload = async move {
+        let plans = &call.console.control.plans;
+        let content = (&mut body).map_err(io::Error::other);
+        let result = plans
+            .upload_snapshot(&call.operator, &call.path.id, content)
+            .await;
+        if result.is_err() {
+            // Keeps the connection open while a client that still writes reads the refusal.
+            tokio::spawn(oversize::discard(body));
         }
+        result
     };
-    match GOAL_FIELDS.iter().find(|it| fields.has(it)) {
-        None => Ok(goal),
-        Some(field) => Err(HttpError::malformed(
-            format!("The goal `{name}` takes no `{field}`."),
-            "Remove this field.",
-        )),
-    }
-}
-
-fn recover(fields: &mut Fields) -> Result<Goal, HttpError> {
-    let (from, from_snapshot) = (fields.text("from")?, fields.text("from_snapshot")?);
-    if from.is_some() && from_snapshot.is_some() {
-        return Err(HttpError::malformed(
-            "A recovery has only one source.",
-            "Remove `from` or `from_snapshot`.",
-        ));
-    }
-    Ok(Goal::Recover {
-        from,
-        from_snapshot,
-        with: fields.texts("with")?.unwrap_or_default(),
-    })
-}
-
-pub async fn one(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(id): Path<String>,
-    request: Request,
-) -> Result<Json<Plan>, HttpError> {
-    Query::of(&request, &[])?;
-    Ok(Json(console.control.plans.get(&operator, &id).await?))
-}
-
-pub async fn list(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let query = Query::of(&request, &["cluster", "open", "after", "limit"])?;
-    let (cluster, after, limit) = (query.text("cluster"), query.text("after"), query.limit()?);
-    let plans = &console.control.plans;
-    if !query.flag("open")? {
-        let all = plans.list(&operator, cluster, after, limit).await?;
-        return Ok(page::page(all));
-    }
-    let mut open = plans.open(&operator);
-    open.retain(|it| cluster.is_none_or(|cluster| it.cluster.as_str() == cluster));
-    Ok(page::whole(open))
-}
-
-pub async fn decide(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Extension(command): Extension<PlanCommand>,
-    Path(id): Path<String>,
-    request: Request,
-) -> Result<Json<Plan>, HttpError> {
-    let mut fields = Fields::of(request).await?;
-    let (step, others): (_, &[&str]) = match command {
-        PlanCommand::Confirm => (fields.number("step")?, &["step"]),
-        _ => (None, &[]),
-    };
-    let step = step.map(|it| usize::try_from(it).unwrap_or(usize::MAX));
-    let decision = changes::decision(fields, others)?;
-    let decide = async move {
-        let plans = &console.control.plans;
-        match command {
-            PlanCommand::Pause => plans.pause(&operator, &id, &decision).await,
-            PlanCommand::Resume => plans.resume(&operator, &id, &decision).await,
-            PlanCommand::Cancel => plans.cancel(&operator, &id, &decision).await,
-            PlanCommand::Confirm => plans.confirm(&operator, &id, step, &decision).await,
-            PlanCommand::Claim => plans.claim(&operator, &id, &decision).await,
-            PlanCommand::Approve => plans.approve(&operator, &id, &decision).await,
-            PlanCommand::Deny => plans.deny(&operator, &id, &decision).await,
-        }
-    };
-    Ok(Json(uninterrupted(decide).await?))
+    uninterrupted(upload).await?;
+    Ok(raw(()))
 }

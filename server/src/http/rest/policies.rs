@@ -1,86 +1,71 @@
 //! Policies: their settings and state, and their pauses.
 
-use axum::{
-    Json,
-    extract::{Extension, Path, Request, State},
-    response::Response,
+use quorate_api::{
+    ReasonRequest,
+    endpoints::{
+        Endpoint, GetPolicy, ListPolicies, PauseAllPolicies, PausePolicy, ResumeAllPolicies,
+        ResumePolicy,
+    },
 };
-use quorate_control::{ClusterPolicy, Decision, Operator};
+use quorate_control::Decision;
+use quorate_model::ClusterPolicy;
 
-use super::{
-    body::Fields,
-    page::{self, Query},
-    uninterrupted,
-};
-use crate::http::{guards::problems::HttpError, state::Console};
+use super::call::{RestCall, RestResult, all, json, uninterrupted};
+use crate::http::guards::problems::HttpError;
 
-/// The last segment of the routes that [`control_all`] and [`control_one`] serve.
-#[derive(Clone, Copy)]
-pub enum PolicyControl {
+pub(super) async fn list(call: RestCall<ListPolicies>) -> RestResult<ListPolicies> {
+    Ok(all(call.console.control.policies.list(&call.operator)))
+}
+
+pub(super) async fn get(call: RestCall<GetPolicy>) -> RestResult<GetPolicy> {
+    let policies = &call.console.control.policies;
+    Ok(json(policies.get(&call.operator, &call.path.name)?))
+}
+
+pub(super) async fn pause_all(call: RestCall<PauseAllPolicies>) -> RestResult<PauseAllPolicies> {
+    Ok(all(switch(call, Switch::Pause, None).await?))
+}
+
+pub(super) async fn pause(call: RestCall<PausePolicy>) -> RestResult<PausePolicy> {
+    let cluster = call.path.name.clone();
+    let policy = switch(call, Switch::Pause, Some(cluster)).await?.pop();
+    policy.map(json).ok_or_else(HttpError::not_found)
+}
+
+pub(super) async fn resume_all(call: RestCall<ResumeAllPolicies>) -> RestResult<ResumeAllPolicies> {
+    Ok(all(switch(call, Switch::Resume, None).await?))
+}
+
+pub(super) async fn resume(call: RestCall<ResumePolicy>) -> RestResult<ResumePolicy> {
+    let cluster = call.path.name.clone();
+    let policy = switch(call, Switch::Resume, Some(cluster)).await?.pop();
+    policy.map(json).ok_or_else(HttpError::not_found)
+}
+
+enum Switch {
     Pause,
     Resume,
 }
 
-pub async fn list(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    Query::of(&request, &[])?;
-    Ok(page::whole(console.control.policies.list(&operator)))
-}
-
-pub async fn one(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(name): Path<String>,
-    request: Request,
-) -> Result<Json<ClusterPolicy>, HttpError> {
-    Query::of(&request, &[])?;
-    Ok(Json(console.control.policies.get(&operator, &name)?))
-}
-
-pub async fn control_all(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Extension(command): Extension<PolicyControl>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let policies = control(console, operator, command, None, request).await?;
-    Ok(page::whole(policies))
-}
-
-pub async fn control_one(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Extension(command): Extension<PolicyControl>,
-    Path(name): Path<String>,
-    request: Request,
-) -> Result<Json<ClusterPolicy>, HttpError> {
-    let policies = control(console, operator, command, Some(name.clone()), request).await?;
-    let policy = policies.into_iter().find(|it| it.cluster.as_str() == name);
-    policy.map(Json).ok_or_else(HttpError::not_found)
-}
-
-async fn control(
-    console: Console,
-    operator: Operator,
-    command: PolicyControl,
+/// Returns the policy of `cluster`, or without one all policies.
+async fn switch(
+    mut call: RestCall<impl Endpoint<Body = ReasonRequest>>,
+    switch: Switch,
     cluster: Option<String>,
-    request: Request,
 ) -> Result<Vec<ClusterPolicy>, HttpError> {
-    let mut fields = Fields::of(request).await?;
     let decision = Decision {
-        reason: fields.text("reason")?.unwrap_or_default(),
+        reason: call.body().await?.reason.unwrap_or_default(),
         digest: None,
     };
-    fields.end(&["reason"])?;
     uninterrupted(async move {
-        let (policies, cluster) = (&console.control.policies, cluster.as_deref());
-        match command {
-            PolicyControl::Pause => policies.pause(&operator, cluster, &decision).await,
-            PolicyControl::Resume => policies.resume(&operator, cluster, &decision).await,
-        }
+        let service = &call.console.control.policies;
+        let cluster = cluster.as_deref();
+        let mut policies = match switch {
+            Switch::Pause => service.pause(&call.operator, cluster, &decision).await?,
+            Switch::Resume => service.resume(&call.operator, cluster, &decision).await?,
+        };
+        policies.retain(|policy| cluster.is_none_or(|name| policy.cluster.as_str() == name));
+        Ok(policies)
     })
     .await
 }

@@ -1,116 +1,141 @@
-//! Snapshots that were taken through Quorate, and their schedules.
+//! Snapshots that were taken through Quorate, their restore tests and their schedules.
 
-use axum::{
-    Json,
-    extract::{Extension, Path, Request, State},
-    response::Response,
+use quorate_api::{
+    EncryptedFile, List, SchedulePause, SnapshotCopyResponse, SnapshotResponse,
+    endpoints::{
+        DownloadSnapshot, GetSnapshot, ListHeldSnapshots, ListRestoreTests, ListSchedules,
+        ListSnapshots, PauseSchedule, ReleaseSnapshots, ReportRestoreTest, ResumeSchedule,
+        RunSchedule,
+    },
 };
-use quorate_control::{HeldSnapshots, Operator, Snapshot};
-use serde_json::{Value, json};
+use quorate_control::Snapshot;
 
-use super::{
-    body::Fields,
-    page::{self, Query},
-};
-use crate::http::{downloads, guards::problems::HttpError, state::Console};
+use super::call::{RestCall, RestResult, all, json, raw};
+use crate::http::downloads;
 
-pub async fn list(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let query = Query::of(&request, &["cluster", "after", "limit"])?;
-    let (cluster, after) = (query.text("cluster"), query.text("after"));
-    let snapshots = &console.control.snapshots;
-    let listed = snapshots.list(&operator, cluster, after, query.limit()?);
-    Ok(page::page(listed.await?))
-}
-
-pub async fn one(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(id): Path<String>,
-) -> Result<Json<Snapshot>, HttpError> {
-    Ok(Json(console.control.snapshots.get(&operator, &id).await?))
-}
-
-pub async fn content(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(id): Path<String>,
-) -> Result<Response, HttpError> {
-    downloads::content(&console, &operator, &id, None).await
-}
-
-pub async fn held(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    Query::of(&request, &[])?;
-    Ok(page::whole(console.control.snapshots.held(&operator)))
-}
-
-pub async fn release(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(name): Path<String>,
-    request: Request,
-) -> Result<Json<HeldSnapshots>, HttpError> {
-    let mut fields = Fields::of(request).await?;
-    let history = fields.text("history")?.unwrap_or_default();
-    let reason = fields.text("reason")?.unwrap_or_default();
-    fields.end(&["history", "reason"])?;
-    let snapshots = &console.control.snapshots;
-    Ok(Json(
-        snapshots
-            .release(&operator, (&name, &history), &reason)
-            .await?,
-    ))
-}
-
-pub async fn schedules(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    Query::of(&request, &[])?;
-    let schedules = console.control.schedules.list(&operator).await?;
-    Ok(page::whole(schedules))
-}
-
-pub async fn run(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Path(name): Path<String>,
-    request: Request,
-) -> Result<Response, HttpError> {
-    let mut fields = Fields::of(request).await?;
-    let reason = fields.text("reason")?.unwrap_or_default();
-    fields.end(&["reason"])?;
-    let schedules = &console.control.schedules;
-    let started = schedules.start(&operator, &name, &reason).await?;
-    Ok(page::whole(started))
-}
-
-/// Pauses or resumes a schedule.
-pub async fn set_paused(
-    State(console): State<Console>,
-    Extension(operator): Extension<Operator>,
-    Extension(Paused(is_paused)): Extension<Paused>,
-    Path(name): Path<String>,
-    request: Request,
-) -> Result<Json<Value>, HttpError> {
-    let mut fields = Fields::of(request).await?;
-    let reason = fields.text("reason")?.unwrap_or_default();
-    fields.end(&["reason"])?;
-    let schedules = &console.control.schedules;
-    schedules
-        .set_paused(&operator, &name, is_paused, &reason)
+pub(super) async fn list(call: RestCall<ListSnapshots>) -> RestResult<ListSnapshots> {
+    let snapshots = &call.console.control.snapshots;
+    let page = snapshots
+        .list(
+            &call.operator,
+            call.query.cluster.as_deref(),
+            call.query.after.as_deref(),
+            call.query.limit.get(),
+        )
         .await?;
-    Ok(Json(json!({ "paused": is_paused })))
+    Ok(json(List {
+        items: page.items.into_iter().map(response).collect(),
+        next: page.next,
+    }))
 }
 
-/// Whether the route pauses the schedule.
-#[derive(Clone, Copy)]
-pub struct Paused(pub bool);
+pub(super) async fn get(call: RestCall<GetSnapshot>) -> RestResult<GetSnapshot> {
+    let snapshots = &call.console.control.snapshots;
+    let snapshot = snapshots.get(&call.operator, &call.path.id).await?;
+    Ok(json(response(snapshot)))
+}
+
+fn response(snapshot: Snapshot) -> SnapshotResponse {
+    let copies = snapshot
+        .copies
+        .into_iter()
+        .map(|copy| SnapshotCopyResponse {
+            storage: copy.storage,
+            state: copy.state,
+            encrypted: copy.encrypted,
+            unread: copy.unread,
+            error: copy.error,
+            failed_at: copy.failed_at,
+        });
+    SnapshotResponse {
+        id: snapshot.id,
+        cluster: snapshot.cluster,
+        change: snapshot.change,
+        schedule: snapshot.schedule,
+        at: snapshot.at,
+        bytes: snapshot.bytes,
+        sha256: snapshot.sha256,
+        index: snapshot.index,
+        term: snapshot.term,
+        origin: snapshot.origin,
+        here: snapshot.here,
+        foreign: snapshot.foreign,
+        held: snapshot.held,
+        released: snapshot.released,
+        restore_test: snapshot.restore_test,
+        encrypted: snapshot.encrypted.map(|file| EncryptedFile {
+            bytes: file.bytes,
+            sha256: file.sha256,
+        }),
+        copies: copies.collect(),
+    }
+}
+
+pub(super) async fn download(call: RestCall<DownloadSnapshot>) -> RestResult<DownloadSnapshot> {
+    let content = downloads::content(&call.console, &call.operator, &call.path.id, None);
+    Ok(raw(content.await?))
+}
+
+pub(super) async fn list_held(call: RestCall<ListHeldSnapshots>) -> RestResult<ListHeldSnapshots> {
+    Ok(all(call.console.control.snapshots.held(&call.operator)))
+}
+
+pub(super) async fn release(mut call: RestCall<ReleaseSnapshots>) -> RestResult<ReleaseSnapshots> {
+    let body = call.body().await?;
+    let released = call.console.control.snapshots.release(
+        &call.operator,
+        &call.path.name,
+        &body.history,
+        &body.reason,
+    );
+    Ok(json(released.await?))
+}
+
+pub(super) async fn list_restore_tests(
+    call: RestCall<ListRestoreTests>,
+) -> RestResult<ListRestoreTests> {
+    let snapshots = &call.console.control.snapshots;
+    let tests = snapshots.restore_tests(&call.operator, &call.path.name);
+    Ok(all(tests.await?))
+}
+
+pub(super) async fn report_restore_test(
+    mut call: RestCall<ReportRestoreTest>,
+) -> RestResult<ReportRestoreTest> {
+    let test = call.body().await?.into_test(&call.path.name);
+    let snapshots = &call.console.control.snapshots;
+    let stored = snapshots.report_restore_test(&call.operator, &call.path.name, test);
+    Ok(json(stored.await?))
+}
+
+pub(super) async fn list_schedules(call: RestCall<ListSchedules>) -> RestResult<ListSchedules> {
+    let schedules = &call.console.control.schedules;
+    Ok(all(schedules.list(&call.operator).await?))
+}
+
+pub(super) async fn run_schedule(mut call: RestCall<RunSchedule>) -> RestResult<RunSchedule> {
+    let reason = call.body().await?.reason.unwrap_or_default();
+    let schedules = &call.console.control.schedules;
+    let started = schedules.start(&call.operator, &call.path.name, &reason);
+    Ok(all(started.await?))
+}
+
+pub(super) async fn pause_schedule(mut call: RestCall<PauseSchedule>) -> RestResult<PauseSchedule> {
+    let reason = call.body().await?.reason.unwrap_or_default();
+    let schedules = &call.console.control.schedules;
+    schedules
+        .set_paused(&call.operator, &call.path.name, true, &reason)
+        .await?;
+    Ok(json(SchedulePause { paused: true }))
+}
+
+pub(super) async fn resume_schedule(
+    mut call: RestCall<ResumeSchedule>,
+) -> RestResult<ResumeSchedule> {
+    let reason = call.body().await?.reason.unwrap_or_default();
+    let schedules = &call.console.control.schedules;
+    schedules
+        .set_paused(&call.operator, &call.path.name, false, &reason)
+        .await?;
+    Ok(json(SchedulePause { paused: false }))
+}

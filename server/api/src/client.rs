@@ -1,0 +1,291 @@
+//! A client for the [endpoints](crate::endpoints). It repeats no request by itself.
+
+use std::{ops::Deref, time::Duration};
+
+use quorate_model::{Problem, Secret};
+use reqwest::{Certificate, RequestBuilder, Response, StatusCode, redirect};
+use serde::{Serialize, de::DeserializeOwned};
+use serde_json::{Value, json};
+use url::Url;
+
+use crate::{
+    content::{List, NoContent, OctetStream, RawContent},
+    endpoints::{ApiHeader, Endpoint},
+    input::{HasDryRun, Paged, printable},
+};
+
+/// Longer than the server's own limit, so that its error arrives.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(70);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Debug, thiserror::Error)]
+pub enum ClientError {
+    /// The URL is not repeated, because it may contain a password.
+    #[error("the URL must be like https://raft.example/, without a user or a query")]
+    InvalidUrl,
+    #[error("cannot connect")]
+    NotSent(#[source] reqwest::Error),
+    /// The request may have been carried out.
+    #[error("no response")]
+    NoResponse(#[source] reqwest::Error),
+    #[error("the response is incomplete")]
+    Incomplete(#[source] reqwest::Error),
+    /// Quorate has refused the request.
+    #[error(transparent)]
+    Problem(Box<Problem>),
+    /// Something else has responded, such as a proxy.
+    #[error("the response (status {}) is not from Quorate", .0.as_u16())]
+    NotQuorate(StatusCode),
+    /// The request has succeeded, but its response has another shape than this build expects.
+    #[error(
+        "this client (version {version}) cannot read the server's response: {0}. Use the client of the server's version",
+        version = env!("CARGO_PKG_VERSION")
+    )]
+    Unreadable(String),
+}
+
+/// A response, and its JSON with the fields that this build does not know.
+#[derive(Clone, Debug)]
+pub struct Received<T> {
+    pub value: T,
+    pub json: Value,
+}
+
+impl<T: DeserializeOwned> Received<T> {
+    /// # Errors
+    /// [`ClientError::Unreadable`], with the path of the field.
+    pub fn from_json(json: Value) -> Result<Self, ClientError> {
+        let value = serde_path_to_error::deserialize(&json).map_err(|error| {
+            let message = error.to_string();
+            let cause = message
+                .split(", expected one of")
+                .next()
+                .unwrap_or_default();
+            ClientError::Unreadable(printable(cause, 200))
+        })?;
+        Ok(Self { value, json })
+    }
+}
+
+impl<T> Received<List<T>> {
+    /// A list with only one page.
+    pub fn from_items(items: Vec<Received<T>>) -> Self {
+        Self {
+            json: json!(List::from_iter(items.iter().map(|item| &item.json))),
+            value: items.into_iter().map(|item| item.value).collect(),
+        }
+    }
+
+    /// Each item with its own JSON.
+    pub fn into_items(self) -> impl Iterator<Item = Received<T>> {
+        let documents = serde_json::from_value::<List<Value>>(self.json)
+            .map(|list| list.items)
+            .unwrap_or_default();
+        self.value
+            .items
+            .into_iter()
+            .zip(documents)
+            .map(|(value, json)| Received { value, json })
+    }
+}
+
+impl<T> Deref for Received<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.value
+    }
+}
+
+pub struct ApiClient {
+    http: reqwest::Client,
+    base: Url,
+    token: Secret,
+}
+
+impl ApiClient {
+    /// `url` is that of the console. `authorities` are trusted in addition to those of the system.
+    pub fn new(
+        url: &str,
+        token: Secret,
+        authorities: Vec<Certificate>,
+    ) -> Result<Self, ClientError> {
+        let base = Url::parse(&format!("{}/api/v1", url.trim_end_matches('/')))
+            .ok()
+            .filter(|base| matches!(base.scheme(), "http" | "https") && base.has_host())
+            .filter(|base| base.username().is_empty() && base.password().is_none())
+            .filter(|base| base.query().is_none() && base.fragment().is_none())
+            .ok_or(ClientError::InvalidUrl)?;
+        let http = reqwest::Client::builder()
+            .user_agent(concat!("quorate-ctl/", env!("CARGO_PKG_VERSION")))
+            .redirect(redirect::Policy::none())
+            .connect_timeout(CONNECT_TIMEOUT)
+            .tls_certs_merge(authorities)
+            .build()
+            .map_err(ClientError::NotSent)?;
+        Ok(Self { http, base, token })
+    }
+
+    pub async fn get<E>(&self, endpoint: &E) -> Result<Received<E::Response>, ClientError>
+    where
+        E: Endpoint<Body = NoContent, Response: DeserializeOwned>,
+    {
+        receive(self.request(endpoint)).await
+    }
+
+    pub async fn get_with<E>(
+        &self,
+        endpoint: &E,
+        query: &E::Query,
+    ) -> Result<Received<E::Response>, ClientError>
+    where
+        E: Endpoint<Body = NoContent, Response: DeserializeOwned>,
+    {
+        receive(self.request(endpoint).query(query)).await
+    }
+
+    /// All pages of a list as one.
+    pub async fn get_all<E, T>(
+        &self,
+        endpoint: &E,
+        query: &E::Query,
+    ) -> Result<Received<List<T>>, ClientError>
+    where
+        E: Endpoint<Query: Paged, Response = List<T>>,
+        T: DeserializeOwned,
+    {
+        let mut items = Vec::new();
+        let mut next = Some(query.clone());
+        while let Some(query) = next {
+            let page: List<Value> = receive(self.request(endpoint).query(&query)).await?.value;
+            next = page
+                .next
+                .filter(|_| !page.items.is_empty())
+                .and_then(|next| query.after(next));
+            items.extend(page.items);
+        }
+        Received::from_json(json!(List::from_iter(items)))
+    }
+
+    pub async fn post<E>(
+        &self,
+        endpoint: &E,
+        body: &E::Body,
+    ) -> Result<Received<E::Response>, ClientError>
+    where
+        E: Endpoint<Body: Serialize, Response: DeserializeOwned>,
+    {
+        receive(self.request_with(endpoint, body)).await
+    }
+
+    /// The server carries out only the first request with this key, so it is safe to repeat.
+    pub async fn post_once<E>(
+        &self,
+        endpoint: &E,
+        body: &E::Body,
+        key: &str,
+    ) -> Result<Received<E::Response>, ClientError>
+    where
+        E: Endpoint<Body: Serialize, Response: DeserializeOwned>,
+    {
+        debug_assert!(E::HEADERS.contains(&ApiHeader::IdempotencyKey));
+        receive(
+            self.request_with(endpoint, body)
+                .header(ApiHeader::IdempotencyKey.name(), key),
+        )
+        .await
+    }
+
+    /// Asks what the request would do.
+    pub async fn dry_run<E>(
+        &self,
+        endpoint: &E,
+        body: &E::Body,
+    ) -> Result<Received<E::DryRun>, ClientError>
+    where
+        E: Endpoint<Body: Serialize + HasDryRun, DryRun: DeserializeOwned>,
+    {
+        receive(self.request_with(endpoint, &body.as_dry_run())).await
+    }
+
+    /// Starts a download or a stream, without a time limit.
+    pub async fn open<E>(&self, endpoint: &E, query: &E::Query) -> Result<Response, ClientError>
+    where
+        E: Endpoint<Body = NoContent, Response: RawContent>,
+    {
+        send(self.request(endpoint).query(query)).await
+    }
+
+    /// Sends a file, without a time limit.
+    pub async fn upload<E>(
+        &self,
+        endpoint: &E,
+        content: reqwest::Body,
+        length: Option<u64>,
+    ) -> Result<(), ClientError>
+    where
+        E: Endpoint<Body = OctetStream, Response = NoContent>,
+    {
+        let mut request = self
+            .request(endpoint)
+            .header("content-type", "application/octet-stream");
+        if let Some(length) = length {
+            request = request.header("content-length", length);
+        }
+        send(request.body(content)).await.map(drop)
+    }
+
+    fn request<E: Endpoint>(&self, endpoint: &E) -> RequestBuilder {
+        let mut url = self.base.clone();
+        // Each segment is escaped, so that no name can change the path.
+        if let Ok(mut path) = url.path_segments_mut() {
+            path.extend(
+                E::PATH
+                    .split('/')
+                    .skip(1)
+                    .map(|segment| endpoint.fill(segment)),
+            );
+        }
+        self.http
+            .request(E::METHOD, url)
+            .bearer_auth(self.token.reveal())
+    }
+
+    /// Leaves out the fields that are not set, because an older server refuses those that it does not know.
+    fn request_with<E: Endpoint<Body: Serialize>>(
+        &self,
+        endpoint: &E,
+        body: &E::Body,
+    ) -> RequestBuilder {
+        let mut body = json!(body);
+        if let Value::Object(fields) = &mut body {
+            fields.retain(|_, value| !value.is_null());
+        }
+        self.request(endpoint).json(&body)
+    }
+}
+
+async fn send(request: RequestBuilder) -> Result<Response, ClientError> {
+    let response = request.send().await.map_err(|error| {
+        if error.is_connect() || error.is_builder() {
+            ClientError::NotSent(error)
+        } else {
+            ClientError::NoResponse(error)
+        }
+    })?;
+    let status = response.status();
+    if status.is_success() {
+        return Ok(response);
+    }
+    Err(response
+        .json()
+        .await
+        .map_or(ClientError::NotQuorate(status), ClientError::Problem))
+}
+
+async fn receive<T: DeserializeOwned>(request: RequestBuilder) -> Result<Received<T>, ClientError> {
+    let response = send(request.timeout(REQUEST_TIMEOUT)).await?;
+    let status = response.status();
+    let body = response.bytes().await.map_err(ClientError::Incomplete)?;
+    Received::from_json(serde_json::from_slice(&body).map_err(|_| ClientError::NotQuorate(status))?)
+}
