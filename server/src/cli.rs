@@ -6,27 +6,23 @@ mod backup;
 mod break_glass;
 mod check;
 mod connect;
-mod ctl;
 mod database;
 mod demo;
-pub mod exit;
+mod errors;
 mod instance;
 mod logs;
 mod manual;
 mod notify;
-mod output;
 mod privileges;
 mod recover;
 mod reload;
 mod restore;
 mod serve;
-mod service_manager;
-mod signals;
 mod snapshot;
 mod tokens;
 
 use clap::{Parser, Subcommand};
-use exit::Exit;
+use quorate_ctl::{CtlArgs, Exit, output};
 use rustix::fs::Mode;
 
 use crate::configuration::INSTALLED_CONFIGURATION;
@@ -43,45 +39,45 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 enum Command {
     /// Run the server
-    Serve(serve::Serve),
+    Serve(serve::ServeArgs),
     /// Run a demo: a real Raft cluster in separate processes, with Quorate
-    Demo(demo::Demo),
+    Demo(demo::DemoArgs),
     /// One node of the demo's cluster
     #[command(hide = true)]
-    DemoNode(demo::DemoNode),
+    DemoNode(demo::DemoNodeArgs),
     /// Add a cluster: recognize its backend, test the connection, and print its configuration
-    Connect(Box<connect::Connect>),
+    Connect(Box<connect::ConnectArgs>),
     /// Check the configuration and the connection to each cluster, without changing anything
-    Check(check::Check),
+    Check(check::CheckArgs),
     /// Make the running server apply its configuration files, and show the result
-    Reload(reload::Reload),
+    Reload(reload::ReloadArgs),
     /// Move an installation to PostgreSQL
-    Database(database::Database),
+    Database(database::DatabaseArgs),
     /// Test the receivers of notifications
-    Notify(notify::Notify),
+    Notify(notify::NotifyArgs),
     /// Manage local accounts
-    User(accounts::User),
+    User(accounts::UserArgs),
     /// Manage API tokens
-    Token(tokens::Token),
+    Token(tokens::TokenArgs),
     /// Create a one-time emergency sign-in link for the local socket
-    BreakGlass(break_glass::BreakGlass),
+    BreakGlass(break_glass::BreakGlassArgs),
     /// Back up Quorate's own data to a file or a storage, also while the server runs
-    Backup(backup::Backup),
+    Backup(backup::BackupArgs),
     /// Restore Quorate's own data from a backup
-    Restore(restore::RestoreCommand),
+    Restore(restore::RestoreArgs),
     /// Fetch snapshots from object storage, and check snapshot files
-    Snapshot(snapshot::Snapshot),
+    Snapshot(snapshot::SnapshotArgs),
     /// Print the steps that recover a cluster, without a server
-    Recover(recover::Recover),
+    Recover(recover::RecoverArgs),
     /// Control clusters through the REST API of a running server
-    Ctl(ctl::Ctl),
+    Ctl(CtlArgs),
     /// Export, verify and manage the audit log
-    Audit(audit::Audit),
+    Audit(audit::AuditArgs),
     /// Print the script that completes commands and options in a shell
-    Completions(manual::Completions),
+    Completions(manual::CompletionsArgs),
     /// Write the manual pages, for the packages
     #[command(hide = true)]
-    ManualPages(manual::ManualPages),
+    ManualPages(manual::ManualPagesArgs),
 }
 
 /// Parses the arguments and runs the command.
@@ -108,7 +104,7 @@ pub fn run() -> Exit {
         Command::Restore(restore) => restore.run(),
         Command::Snapshot(snapshot) => snapshot.run(),
         Command::Recover(recover) => recover.run(),
-        Command::Ctl(ctl) => ctl.run(),
+        Command::Ctl(ctl) => wait_for(async { Ok(ctl.run().await) }),
         Command::Audit(audit) => audit.run(),
         Command::Completions(completions) => completions.run(),
         Command::ManualPages(pages) => pages.run(),
@@ -132,5 +128,5 @@ fn wait_for(work: impl Future<Output = anyhow::Result<Exit>>) -> Exit {
     let done = runtime
         .map_err(anyhow::Error::from)
         .and_then(|runtime| runtime.block_on(work));
-    done.unwrap_or_else(|error| output::failed(&error))
+    done.unwrap_or_else(|error| errors::failed(&error))
 }

@@ -2,23 +2,20 @@
 
 use clap::{Args, Subcommand};
 use quorate_app::words::access::grants;
+use quorate_ctl::{Exit, output};
 
-use super::{
-    instance::{Instance, InstanceArgs, Roles},
-    output,
-};
-use crate::cli::exit::Exit;
+use super::instance::{Instance, InstanceArgs, Roles};
 
 #[derive(Debug, Args)]
-pub struct User {
+pub struct UserArgs {
     #[command(subcommand)]
-    command: Command,
+    command: UserCommand,
     #[command(flatten)]
     instance_args: InstanceArgs,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+enum UserCommand {
     /// Create an account, and print a one-time sign-in link for it
     Add {
         /// Name of the account
@@ -44,18 +41,19 @@ enum Command {
     },
 }
 
-impl User {
+impl UserArgs {
     pub fn run(self) -> Exit {
         self.instance_args
             .run(|instance| self.command.execute(instance))
     }
 }
 
-impl Command {
+impl UserCommand {
     async fn execute(self, instance: Instance) -> anyhow::Result<Exit> {
-        let (control, operator) = (&instance.control, &instance.operator);
+        let control = &instance.control;
+        let operator = &instance.operator;
         match self {
-            Command::Add { name, roles } => {
+            UserCommand::Add { name, roles } => {
                 instance.require_accounts()?;
                 let (account, link) = control
                     .accounts
@@ -64,16 +62,23 @@ impl Command {
                 output::print(format!("{}: {}", account.name, grants(&account.grants)));
                 print_link(&instance.link(link.reveal()));
             }
-            Command::Link { name } => {
+            UserCommand::Link { name } => {
                 instance.require_accounts()?;
                 let link = control.accounts.create_link(operator, &name, None).await?;
                 print_link(&instance.link(link.reveal()));
             }
-            Command::Disable { name } => {
-                control.accounts.disable(operator, &name, true).await?;
+            UserCommand::Disable { name } => {
+                control.accounts.disable(operator, &name).await?;
                 output::print(format!("{name} is disabled"));
             }
-            Command::List { json } => list(&control.accounts.list(operator).await?, json),
+            UserCommand::List { json } => {
+                let accounts = control.accounts.list(operator).await?;
+                if json {
+                    output::json(&accounts);
+                } else {
+                    print_table(&accounts);
+                }
+            }
         }
         Ok(Exit::Done)
     }
@@ -85,10 +90,7 @@ fn print_link(link: &str) {
     output::print(link);
 }
 
-pub(super) fn list(accounts: &[quorate_control::Account], json: bool) {
-    if json {
-        return output::json(&accounts);
-    }
+pub(super) fn print_table(accounts: &[quorate_control::Account]) {
     let row = |account: &quorate_control::Account| {
         let state = match (account.disabled, account.has_password) {
             (true, _) => "disabled",
@@ -101,8 +103,5 @@ pub(super) fn list(accounts: &[quorate_control::Account], json: bool) {
             state.to_owned(),
         ]
     };
-    output::table_of(
-        ["name", "roles", "state"],
-        accounts.iter().map(row).collect(),
-    );
+    output::table_of(["name", "roles", "state"], accounts.iter().map(row));
 }

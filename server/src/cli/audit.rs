@@ -13,16 +13,17 @@ use quorate_audit_verify::{
     note::VerifierKey,
 };
 use quorate_control::{Control, Export, Format, Language, generate_signing_key};
+use quorate_ctl::{Exit, output};
 use quorate_model::{
     Timestamp,
     audit::{EntryKind, Filter, Outcome},
 };
 
 use super::{
+    errors,
     instance::{Instance, InstanceArgs},
-    output, parser, privileges,
+    parser, privileges,
 };
-use crate::cli::exit::Exit;
 
 mod acknowledge;
 mod privacy;
@@ -31,19 +32,19 @@ mod verify;
 pub use verify::public_keys;
 
 #[derive(Debug, Args)]
-pub struct Audit {
+pub struct AuditArgs {
     #[command(subcommand)]
-    command: Command,
+    command: AuditCommand,
     #[command(flatten)]
     instance_args: InstanceArgs,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+enum AuditCommand {
     /// Export the log, or a part of it, to a file
     Export(ExportArgs),
     /// Verify a bundle, a ZIP file with a report, a proof, an export with its manifest, or a data directory
-    Verify(verify::Verify),
+    Verify(verify::VerifyAuditArgs),
     /// Create a proof that an entry is in the log
     Prove {
         /// Number of the entry
@@ -58,14 +59,14 @@ enum Command {
     #[command(subcommand)]
     Key(KeyCommand),
     /// Print the entries of a bundle with decrypted names, without verifying them
-    Read(privacy::Read),
+    Read(privacy::ReadAuditArgs),
     /// Permanently erase the personal data of a user from the log
-    Erase(privacy::Erase),
+    Erase(privacy::EraseArgs),
     /// Manage holds, which exempt entries from retention
     #[command(subcommand)]
     Hold(privacy::HoldCommand),
     /// Acknowledge a restore, a changed audit log, or the clock after a jump
-    Acknowledge(acknowledge::Acknowledge),
+    Acknowledge(acknowledge::AcknowledgeArgs),
 }
 
 #[derive(Debug, Args)]
@@ -134,42 +135,43 @@ enum KeyCommand {
     Renew,
 }
 
-impl Audit {
+impl AuditArgs {
     pub fn run(self) -> Exit {
-        if let Command::Verify(verify) = self.command {
+        if let AuditCommand::Verify(verify) = self.command {
             return verify.run();
         }
-        if let Command::Read(read) = self.command {
+        if let AuditCommand::Read(read) = self.command {
             return read.run();
         }
-        if let Command::Key(KeyCommand::Generate { out }) = &self.command {
-            return generate_key(out).unwrap_or_else(|error| output::failed(&error));
+        if let AuditCommand::Key(KeyCommand::Generate { out }) = &self.command {
+            return generate_key(out).unwrap_or_else(|error| errors::failed(&error));
         }
         self.instance_args
             .run(|instance| self.command.execute(instance))
     }
 }
 
-impl Command {
+impl AuditCommand {
     async fn execute(self, instance: Instance) -> anyhow::Result<Exit> {
-        let (control, operator) = (&instance.control, &instance.operator);
+        let control = &instance.control;
+        let operator = &instance.operator;
         match self {
-            Command::Export(export) => return export.write(control).await,
-            Command::Erase(erase) => return erase.execute(control).await,
-            Command::Hold(hold) => hold.execute(control).await?,
-            Command::Verify(_) | Command::Read(_) => {}
-            Command::Acknowledge(acknowledge) => acknowledge.execute(&instance).await?,
-            Command::Prove { seq, out } => {
+            AuditCommand::Export(export) => return export.write(control).await,
+            AuditCommand::Erase(erase) => return erase.execute(control).await,
+            AuditCommand::Hold(hold) => hold.execute(control).await?,
+            AuditCommand::Verify(_) | AuditCommand::Read(_) => {}
+            AuditCommand::Acknowledge(acknowledge) => acknowledge.execute(&instance).await?,
+            AuditCommand::Prove { seq, out } => {
                 let (proof, entry) = control.audit_log.proof(operator, seq).await?;
                 write_new(&out, proof.as_bytes())?;
                 write_new(&entry_of(&out), &entry)?;
-                output::print(format!("{}\n{}", out.display(), entry_of(&out).display()));
+                output::print_lines(format!("{}\n{}", out.display(), entry_of(&out).display()));
             }
-            Command::Checkpoint => match control.audit_log.sign(operator).await? {
-                Some(note) => output::print(note.trim_end()),
+            AuditCommand::Checkpoint => match control.audit_log.sign(operator).await? {
+                Some(note) => output::print_lines(note.trim_end()),
                 None => output::print_error("the log is empty, so there is nothing to sign"),
             },
-            Command::Key(key) => key.execute(control).await?,
+            AuditCommand::Key(key) => key.execute(control).await?,
         }
         Ok(Exit::Done)
     }
@@ -189,8 +191,8 @@ impl KeyCommand {
                 }
             }
             Self::Generate { .. } => {}
-            Self::Add => output::print(administration.add_key(&operator).await?),
-            Self::Renew => output::print(administration.renew_key(&operator).await?),
+            Self::Add => output::print_lines(administration.add_key(&operator).await?),
+            Self::Renew => output::print_lines(administration.renew_key(&operator).await?),
             Self::Retire { id } => {
                 let id = VerifierKey::parse(&id).map_or(id, |key| key.key().to_string());
                 administration.retire_key(&operator, &id).await?;

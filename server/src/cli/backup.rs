@@ -11,8 +11,9 @@ use clap::Args;
 use quorate_control::{
     BackupTarget, Control, Recipients, StorageSettings, require_installation, require_sqlite,
 };
+use quorate_ctl::{Exit, output};
 
-use super::{INSTALLED_CONFIGURATION, exit::Exit, output, privileges};
+use super::{INSTALLED_CONFIGURATION, errors, privileges};
 use crate::configuration::Configuration;
 
 #[derive(Debug, Args)]
@@ -42,11 +43,13 @@ impl SqliteArgs {
             Some(data_dir) => (data_dir.clone(), None),
             None => match Configuration::read(file.unwrap_or(Path::new(INSTALLED_CONFIGURATION))) {
                 Ok(configuration) => (configuration.data_dir.clone(), Some(configuration)),
-                Err(error) => return output::misconfigured(&error),
+                Err(error) => return errors::misconfigured(&error),
             },
         };
         let work = async {
-            let database = configuration.as_ref().and_then(|it| it.database.as_ref());
+            let database = configuration
+                .as_ref()
+                .and_then(|configuration| configuration.database.as_ref());
             require_sqlite(&data_dir, database)?;
             let data_dir = data_dir.clone();
             command(SqliteInstallation {
@@ -61,14 +64,17 @@ impl SqliteArgs {
 
 impl SqliteInstallation {
     pub fn storage(&self, name: &str) -> anyhow::Result<&StorageSettings> {
-        let mut storages = self.configuration.iter().flat_map(|it| &it.storage);
-        let found = storages.find(|it| it.name == name);
+        let found = self
+            .configuration
+            .iter()
+            .flat_map(|configuration| &configuration.storage)
+            .find(|storage| storage.name == name);
         found.with_context(|| format!("the configuration has no [[storage]] block named {name}"))
     }
 }
 
 #[derive(Debug, Args)]
-pub struct Backup {
+pub struct BackupArgs {
     /// Write the backup to this new file
     #[arg(long, value_name = "FILE", required_unless_present = "storage")]
     out: Option<PathBuf>,
@@ -85,17 +91,18 @@ pub struct Backup {
     installation: SqliteArgs,
 }
 
-impl Backup {
+impl BackupArgs {
     pub fn run(self) -> Exit {
-        self.installation.run(|it| self.execute(it))
+        self.installation
+            .run(|installation| self.execute(installation))
     }
 
     async fn execute(&self, installation: SqliteInstallation) -> anyhow::Result<Exit> {
         let configuration = installation.configuration.as_ref();
-        let schedule = configuration.and_then(|it| it.backup.as_ref());
+        let schedule = configuration.and_then(|configuration| configuration.backup.as_ref());
         let recipients = match Recipients::parse(self.encrypt_to.clone()) {
             Ok(given) => given.or_else(|| schedule?.recipients.clone()),
-            Err(problem) => return Ok(output::misused(&format!("--encrypt-to: {problem}"))),
+            Err(error) => return Ok(output::misused(&format!("--encrypt-to: {error}"))),
         };
         if self.out.as_deref() == Some(Path::new("-")) {
             return Ok(output::misused(
@@ -107,7 +114,7 @@ impl Backup {
         let target = match &self.storage {
             Some(name) => {
                 let storage = installation.storage(name)?;
-                let is_scheduled = schedule.is_some_and(|it| it.storage.name == *name);
+                let is_scheduled = schedule.is_some_and(|schedule| schedule.storage.name == *name);
                 ensure!(
                     recipients.is_some() || self.allow_unencrypted || is_scheduled,
                     "the backup has the signing key and password hashes, and would leave this machine unencrypted. Add --encrypt-to KEY, or --allow-unencrypted"
@@ -122,16 +129,17 @@ impl Backup {
         };
         require_installation(&installation.data_dir)?;
         let control = Control::offline(installation.data_dir.clone()).await?;
-        let (backups, operator) = (&control.backups, control.access.command_line_operator());
+        let backups = &control.backups;
+        let operator = control.access.command_line_operator();
         let name = backups
             .create(&operator, target, recipients.as_ref())
             .await?;
-        let place = match &self.storage {
+        let location = match &self.storage {
             Some(storage) => format!("{name} in {storage}"),
             None => out.display().to_string(),
         };
         let state = recipients.map_or("not encrypted", |_| "encrypted");
-        output::print(format!("saved {place} ({state})"));
+        output::print(format!("saved {location} ({state})"));
         Ok(Exit::Done)
     }
 }

@@ -2,16 +2,13 @@
 
 use clap::Args;
 use quorate_app::base::BasePath;
+use quorate_ctl::{Exit, output};
 use url::Url;
 
-use super::{
-    instance::{Instance, InstanceArgs},
-    output,
-};
-use crate::cli::exit::Exit;
+use super::instance::{Instance, InstanceArgs};
 
 #[derive(Debug, Args)]
-pub struct BreakGlass {
+pub struct BreakGlassArgs {
     /// Reason; recorded in the audit log and shown to all users
     #[arg(long, value_name = "TEXT")]
     reason: String,
@@ -19,7 +16,7 @@ pub struct BreakGlass {
     instance_args: InstanceArgs,
 }
 
-impl BreakGlass {
+impl BreakGlassArgs {
     pub fn run(self) -> Exit {
         self.instance_args
             .run(|instance| print_link(instance, &self.reason))

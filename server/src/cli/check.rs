@@ -8,21 +8,21 @@ use std::path::PathBuf;
 
 use clap::Args;
 use futures::future::join_all;
-use line::{Line, Mark};
+use line::{CheckLine, CheckMark};
 use quorate_control::{
     ClusterDiagnosis, ControlError, StorageSettings, diagnose, unreadable_work, unusual_join_rules,
 };
+use quorate_ctl::{Exit, output};
 use serde_json::json;
 
-use super::{INSTALLED_CONFIGURATION, output, privileges, serve};
+use super::{INSTALLED_CONFIGURATION, errors, privileges, serve};
 use crate::{
-    cli::exit::Exit,
-    configuration::{Cluster, Configuration},
+    configuration::{Configuration, ConfiguredCluster},
     console::{copies, notifications},
 };
 
 #[derive(Debug, Args)]
-pub struct Check {
+pub struct CheckArgs {
     /// Configuration file
     #[arg(long, value_name = "FILE", default_value = INSTALLED_CONFIGURATION)]
     config: PathBuf,
@@ -31,11 +31,11 @@ pub struct Check {
     json: bool,
 }
 
-impl Check {
+impl CheckArgs {
     pub fn run(self) -> Exit {
         let configuration = match Configuration::read(&self.config) {
             Ok(configuration) => configuration,
-            Err(error) => return output::misconfigured(&error),
+            Err(error) => return errors::misconfigured(&error),
         };
         // Root could read tokens and keys that the service cannot read.
         let data_dir = configuration.data_dir.clone();
@@ -44,9 +44,10 @@ impl Check {
         })
     }
 
-    fn print(&self, lines: &[Line]) -> Exit {
+    fn print(&self, lines: &[CheckLine]) -> Exit {
         let count = |mark| lines.iter().filter(|line| line.result == mark).count();
-        let (problems, warnings) = (count(Mark::Problem), count(Mark::Warning));
+        let problems = count(CheckMark::Failure);
+        let warnings = count(CheckMark::Warning);
         if self.json {
             output::json(&json!({ "problems": problems, "warnings": warnings, "results": lines }));
         } else {
@@ -62,32 +63,33 @@ impl Check {
     }
 }
 
-async fn check(configuration: &Configuration) -> anyhow::Result<Vec<Line>> {
+async fn check(configuration: &Configuration) -> anyhow::Result<Vec<CheckLine>> {
     let identity = serve::identity(configuration)?;
     let receivers = notifications::receivers(&configuration.notify)?;
     let setups = serve::setups(configuration)?;
     let diagnoses = diagnose(&setups, &configuration.data_dir).await;
     let mut lines = database::lines(configuration).await;
     if let Some(oidc) = identity.oidc() {
-        let (issuer, result) = (oidc.issuer().to_string(), oidc.diagnose().await);
-        lines.push(Line::of_connection("identity", &issuer, result));
+        let issuer = oidc.issuer().to_string();
+        let result = oidc.diagnose().await;
+        lines.push(CheckLine::of_connection("identity", &issuer, result));
     }
     for (destination, result) in copies::diagnose(&configuration.copies).await {
         let hint = "Until this is fixed, nothing is copied there.";
         let hint = result.is_err().then_some(hint);
-        let line = Line::of_connection("audit.copies", &destination, result);
+        let line = CheckLine::of_connection("audit.copies", &destination, result);
         lines.push(line.with_hint(hint));
     }
     for receiver in &receivers {
         let result = receiver.diagnose().await;
-        lines.push(Line::of_connection("notify", receiver.name(), result));
+        lines.push(CheckLine::of_connection("notify", receiver.name(), result));
     }
     lines.extend(join_all(configuration.storage.iter().map(check_storage)).await);
     for (name, why) in
         copies::blind_to_restore(&configuration.copies, &configuration.data_dir).await
     {
         let text = format!("{name} cannot reveal a restore of the data directory: {why}.");
-        lines.push(Line::new(Mark::Warning, "audit.copies", text).with_hint(Some(
+        lines.push(CheckLine::new(CheckMark::Warning, "audit.copies", text).with_hint(Some(
             "That needs a copy in a file on another disk, or in object storage that Quorate can read.",
         )));
     }
@@ -96,61 +98,69 @@ async fn check(configuration: &Configuration) -> anyhow::Result<Vec<Line>> {
         None => unreadable_work(&setups, &configuration.data_dir).await,
     };
     match unreadable {
-        Ok(found) => lines.extend(found.iter().map(Line::of_unreadable)),
+        Ok(found) => lines.extend(found.iter().map(CheckLine::of_unreadable)),
         Err(error) => lines.push(saved_state_line(error, configuration)),
     }
     for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses.clusters) {
         lines.extend(cluster_lines(cluster, diagnosis));
     }
     if configuration.clusters.is_empty() {
-        lines.push(Line::new(Mark::Ok, "clusters", "none is configured yet"));
+        lines.push(CheckLine::new(
+            CheckMark::Ok,
+            "clusters",
+            "none is configured yet",
+        ));
     }
     Ok(lines)
 }
 
-async fn check_storage(settings: &StorageSettings) -> Line {
+async fn check_storage(settings: &StorageSettings) -> CheckLine {
     let result = match settings.connect() {
         Ok(storage) => storage.check().await,
         Err(error) => Err(error),
     };
     let target = format!("{}: {}", settings.name, settings.url);
-    Line::of_connection("storage", &target, result)
+    CheckLine::of_connection("storage", &target, result)
 }
 
-fn saved_state_line(error: ControlError, configuration: &Configuration) -> Line {
+fn saved_state_line(error: ControlError, configuration: &Configuration) -> CheckLine {
     if let ControlError::StoreDamaged { .. } = error {
-        return Line::new(Mark::Problem, "server.data_dir", error.to_string());
+        return CheckLine::new(CheckMark::Failure, "server.data_dir", error.to_string());
     }
     let why = anyhow::Error::from(error);
-    let (subject, place) = match configuration.database {
+    let (subject, location) = match configuration.database {
         Some(_) => ("database", "PostgreSQL"),
         None => ("server.data_dir", "the data directory"),
     };
     let text = format!(
-        "Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check {place}."
+        "Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check {location}."
     );
-    Line::new(Mark::Warning, subject, text)
+    CheckLine::new(CheckMark::Warning, subject, text)
 }
 
 /// The results for a cluster, each with its next steps.
-pub fn cluster_lines(cluster: &Cluster, diagnosis: &ClusterDiagnosis) -> Vec<Line> {
+pub fn cluster_lines(cluster: &ConfiguredCluster, diagnosis: &ClusterDiagnosis) -> Vec<CheckLine> {
     let name = cluster.name().to_string();
     let mut lines = Vec::new();
     for test in &diagnosis.lines {
-        let mark = if test.ok { Mark::Ok } else { Mark::Problem };
-        let line = Line::new(mark, &name, &test.text).with_code(&test.code);
+        let mark = if test.ok {
+            CheckMark::Ok
+        } else {
+            CheckMark::Failure
+        };
+        let line = CheckLine::new(mark, &name, &test.text).with_code(&test.code);
         lines.push(line.with_hint(test.hint.as_deref()));
     }
     let issues = diagnosis.issues.iter();
-    lines.extend(issues.map(|issue| Line::of_issue(&name, issue)));
+    lines.extend(issues.map(|issue| CheckLine::of_issue(&name, issue)));
     if !cluster.join_allowed.is_empty() {
         for rule in unusual_join_rules(&cluster.join_allowed, &diagnosis.observation) {
             let mark = if rule.is_mistake {
-                Mark::Problem
+                CheckMark::Failure
             } else {
-                Mark::Warning
+                CheckMark::Warning
             };
-            let line = Line::new(mark, &name, &rule.text).with_code("join_allowed");
+            let line = CheckLine::new(mark, &name, &rule.text).with_code("join_allowed");
             lines.push(line.with_hint(Some(&rule.hint)));
         }
     }
@@ -162,8 +172,8 @@ fn summary(problems: usize, warnings: usize) -> String {
         1 => format!("1 {what}"),
         _ => format!("{count} {what}s"),
     };
-    let (some_problems, some_warnings) =
-        (counted(problems, "problem"), counted(warnings, "warning"));
+    let some_problems = counted(problems, "problem");
+    let some_warnings = counted(warnings, "warning");
     match (problems, warnings) {
         (0, 0) => "No problems found.".to_owned(),
         (_, 0) => format!("{some_problems} found."),

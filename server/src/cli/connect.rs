@@ -2,18 +2,22 @@
 //! where something is missing, it stops with the steps to take and the command to run next.
 
 mod block;
+mod credential_guide;
+mod error;
 mod installation;
 mod options;
 mod preparation;
-mod stop;
+mod recognition;
 
 use std::path::{Path, PathBuf};
 
 use block::Block;
+use error::ConnectFailure;
 use installation::Installation;
-pub use options::Connect;
+pub use options::ConnectArgs;
 use preparation::Preparation;
 use quorate_control::{ClusterDiagnosis, diagnose, saved_name_of, suggested_join_rules};
+use quorate_ctl::{Exit, output};
 use quorate_domain::identity::ClusterIdentity;
 use quorate_drivers::{
     http::address_of,
@@ -21,10 +25,9 @@ use quorate_drivers::{
 };
 use quorate_model::{IssueCode, Kind};
 use serde::Serialize;
-use stop::Stop;
 use url::Url;
 
-use super::{check, exit::Exit, output, privileges, serve};
+use super::{check, errors, privileges, serve};
 
 /// Without an installation there is no saved state.
 const NO_DATA_DIR: &str = "/nonexistent";
@@ -42,33 +45,36 @@ struct Connected {
     url: Option<String>,
 }
 
-impl Connect {
+impl ConnectArgs {
     pub fn run(self) -> Exit {
         let installation = match Installation::find(self.config.as_deref(), self.write) {
             Ok(installation) => installation,
-            Err(error) => return output::misconfigured(&error),
+            Err(error) => return errors::misconfigured(&error),
         };
         let installation = installation.as_ref();
         let work = async {
             Ok(match self.connect(installation).await {
                 Ok(()) => Exit::Done,
-                Err(stop) => stop.print(self.json),
+                Err(error) => error.print(self.json),
             })
         };
         match installation {
             // Root could read files that the service cannot read.
-            Some(it) => privileges::run_as_owner(it.data_dir(), privileges::Root::Kept, work),
+            Some(installation) => {
+                privileges::run_as_owner(installation.data_dir(), privileges::Root::Kept, work)
+            }
             None => super::wait_for(work),
         }
     }
 
-    async fn connect(&self, installation: Option<&Installation>) -> Result<(), Stop> {
+    async fn connect(&self, installation: Option<&Installation>) -> Result<(), ConnectFailure> {
         let url = self.origin()?;
         self.require_new(installation, &[address_of(&url)])?;
-        let resolver = installation.and_then(|it| it.configuration.resolver);
+        let resolver = installation.and_then(|installation| installation.configuration.resolver);
         let transport = self.transport(resolver)?;
         let recognized = recognize(&url, &transport).await;
-        let is_taken = |name: &str| installation.is_some_and(|it| it.has_cluster(name));
+        let is_taken =
+            |name: &str| installation.is_some_and(|installation| installation.has_cluster(name));
         let name_for = |kind: Option<Kind>, reported: Option<&str>| match &self.name {
             Some(name) => name.clone(),
             None => block::default_name(reported, &url, kind, is_taken),
@@ -104,17 +110,21 @@ impl Connect {
         &self,
         installation: Option<&Installation>,
         seeds: &[String],
-    ) -> Result<(), Stop> {
+    ) -> Result<(), ConnectFailure> {
         let Some(installation) = installation else {
             return Ok(());
         };
-        let mut clusters = installation.configuration.clusters.iter();
-        let same = clusters.find(|it| seeds.iter().any(|seed| it.makes_changes_through(seed)));
+        let same = installation
+            .configuration
+            .clusters
+            .iter()
+            .find(|cluster| seeds.iter().any(|seed| cluster.makes_changes_through(seed)));
         match (same.filter(|_| !self.read_only), &self.name) {
-            (Some(same), _) => Err(Stop::already_connected(same.name())),
+            (Some(same), _) => Err(ConnectFailure::already_connected(same.name())),
             (None, Some(name)) if installation.has_cluster(name) => {
                 let text = format!("Another cluster is already named {name}.");
-                Err(Stop::new(Exit::Usage, "name-taken", text).hint("Choose another --name."))
+                Err(ConnectFailure::new(Exit::Usage, "name-taken", text)
+                    .hint("Choose another --name."))
             }
             _ => Ok(()),
         }
@@ -126,8 +136,9 @@ impl Connect {
         mut block: Block<'a>,
         url: &Url,
         installation: Option<&Installation>,
-    ) -> Result<Block<'a>, Stop> {
-        let configuration = block.parse(installation.map(|it| &it.configuration))?;
+    ) -> Result<Block<'a>, ConnectFailure> {
+        let configuration =
+            block.parse(installation.map(|installation| &installation.configuration))?;
         let setups = serve::setups(&configuration)?;
         output::print_error("Testing the connection. This takes about 10 seconds.");
         let data_dir = installation.map_or(Path::new(NO_DATA_DIR), Installation::data_dir);
@@ -156,22 +167,27 @@ impl Connect {
     }
 
     /// The issues of a cluster do not matter here: one in trouble needs a console most.
-    fn require_access(&self, diagnosis: &ClusterDiagnosis, has_groups: bool) -> Result<(), Stop> {
-        let has = |code: IssueCode| diagnosis.issues.iter().any(|it| it.code == code);
+    fn require_access(
+        &self,
+        diagnosis: &ClusterDiagnosis,
+        has_groups: bool,
+    ) -> Result<(), ConnectFailure> {
+        let has = |code: IssueCode| diagnosis.issues.iter().any(|issue| issue.code == code);
         let failed = diagnosis.lines.iter().filter(|line| !line.ok);
-        let (rights, others): (Vec<_>, Vec<_>) = failed.partition(|it| it.code == "missing-right");
+        let (rights, others): (Vec<_>, Vec<_>) =
+            failed.partition(|check| check.code == "missing-right");
         let observation = &diagnosis.observation;
         let has_members = observation.membership.is_some() && !observation.membership_remembered;
         let fix = "Follow the steps above, and run this command again.";
         if has(IssueCode::ClusterReplaced) {
             let text = "Quorate has the history of another cluster under this name.";
-            Err(Stop::new(Exit::Usage, "name-taken", text).hint("Choose another --name."))
+            Err(ConnectFailure::new(Exit::Usage, "name-taken", text).hint("Choose another --name."))
         } else if has(IssueCode::MemberDenied) || has(IssueCode::CredentialEnded) {
             let text = "The cluster does not accept the credential.";
             let hint = "Run this command without the credential to see how to create one.";
-            Err(Stop::new(Exit::NotAllowed, "credential-refused", text).hint(hint))
+            Err(ConnectFailure::new(Exit::NotAllowed, "credential-refused", text).hint(hint))
         } else if !others.is_empty() || !(has_members || has_groups) {
-            Err(Stop::new(
+            Err(ConnectFailure::new(
                 Exit::Failed,
                 "test-failed",
                 "The test of the connection failed.",
@@ -180,7 +196,7 @@ impl Connect {
         } else if !self.read_only && (has(IssueCode::MissingPermission) || !rights.is_empty()) {
             let text = "The credential lacks permissions.";
             let hint = format!("{fix} To only watch the cluster, add --read-only.");
-            Err(Stop::new(Exit::NotAllowed, "missing-permission", text).hint(hint))
+            Err(ConnectFailure::new(Exit::NotAllowed, "missing-permission", text).hint(hint))
         } else {
             Ok(())
         }
@@ -191,20 +207,20 @@ impl Connect {
         &self,
         installation: &Installation,
         identity: &ClusterIdentity,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), ConnectFailure> {
         let registrations = installation.configuration.clusters.iter();
         let names: Vec<_> = registrations
-            .map(|it| &it.registration)
-            .filter(|it| !it.read_only && !self.read_only)
-            .map(|it| &it.name)
+            .map(|cluster| &cluster.registration)
+            .filter(|registration| !registration.read_only && !self.read_only)
+            .map(|registration| &registration.name)
             .collect();
         match saved_name_of(identity, &names, installation.data_dir()).await {
-            Ok(Some(name)) => return Err(Stop::already_connected(name.as_str())),
+            Ok(Some(name)) => return Err(ConnectFailure::already_connected(name.as_str())),
             Ok(None) => {}
-            Err(error) => output::print_error(output::plain(&format!(
+            Err(error) => output::print_error(format!(
                 "warning: cannot check whether this cluster is already connected ({:#}). Run this command with sudo.",
                 anyhow::Error::from(error)
-            ))),
+            )),
         }
         Ok(())
     }
@@ -217,7 +233,7 @@ impl Connect {
         &self,
         block: Block<'_>,
         installation: Option<&Installation>,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), ConnectFailure> {
         let mut connected = Connected {
             toml: block.to_toml(),
             name: block.name,
@@ -267,9 +283,9 @@ impl Connect {
             output::json(&connected);
         } else {
             output::print_error("");
-            output::print(connected.toml.trim_end());
+            output::print_verbatim(connected.toml.trim_end());
         }
-        output::print_error(format!("\n{}", closing.join("\n")));
+        output::print_error_lines(format!("\n{}", closing.join("\n")));
         Ok(())
     }
 }

@@ -7,19 +7,20 @@ use std::{
 
 use clap::{Args, Subcommand};
 use quorate_control::{Postgres, move_to_postgres, preview_move};
+use quorate_ctl::{Exit, output};
 use serde_json::json;
 
-use super::{INSTALLED_CONFIGURATION, ctl, exit::Exit, output, privileges};
+use super::{INSTALLED_CONFIGURATION, errors, privileges};
 use crate::configuration::Configuration;
 
 #[derive(Debug, Args)]
-pub struct Database {
+pub struct DatabaseArgs {
     #[command(subcommand)]
-    command: Command,
+    command: DatabaseCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+enum DatabaseCommand {
     /// Move all data and the audit log from SQLite to the configured PostgreSQL database, while Quorate is stopped
     Move(MoveArgs),
 }
@@ -40,12 +41,12 @@ struct MoveArgs {
     json: bool,
 }
 
-impl Database {
+impl DatabaseArgs {
     pub fn run(self) -> Exit {
-        let Command::Move(args) = self.command;
+        let DatabaseCommand::Move(args) = self.command;
         let configuration = match Configuration::read(&args.config) {
             Ok(configuration) => configuration,
-            Err(error) => return output::misconfigured(&error),
+            Err(error) => return errors::misconfigured(&error),
         };
         let Some(postgres) = &configuration.database else {
             return output::misused(&format!(
@@ -63,14 +64,13 @@ impl MoveArgs {
     async fn execute(&self, data_dir: &Path, postgres: &Postgres) -> anyhow::Result<Exit> {
         let log = preview_move(data_dir, postgres).await?;
         // The faults of a log stay for good, so they must not tie an installation to SQLite.
-        output::print_error(if log.is_complete() {
+        output::print_error_lines(if log.is_complete() {
             format!("quorate: verified the audit log ({} entries)", log.size)
         } else {
-            output::plain_lines(&format!(
-                "{log}\nwarning: the audit log does not verify. The move copies it as it is"
-            ))
+            format!("{log}\nwarning: the audit log does not verify. The move copies it as it is")
         });
-        let (mut tables, mut old_files) = (BTreeMap::new(), None);
+        let mut tables = BTreeMap::new();
+        let mut old_files = None;
         if !self.dry_run {
             if let Some(exit) = self.declined(data_dir) {
                 return Ok(exit);
@@ -87,9 +87,9 @@ impl MoveArgs {
                 "audit_entries": log.size,
                 "audit_verified": log.is_complete(),
                 "tables": tables,
-                "old_files": old_files.as_ref().map(|it| it.display().to_string()),
+                "old_files": old_files.as_ref().map(|folder| folder.display().to_string()),
             })),
-            Some(folder) => output::print(next_steps(data_dir, folder)),
+            Some(folder) => output::print_lines(next_steps(data_dir, folder)),
             None => output::print("The move can start. Nothing was changed."),
         }
         Ok(Exit::Done)
@@ -104,7 +104,7 @@ impl MoveArgs {
             "This moves the installation in {} to PostgreSQL. No command moves it back.",
             data_dir.display()
         ));
-        match ctl::confirmed() {
+        match quorate_ctl::confirmed() {
             Ok(true) => None,
             Ok(false) => {
                 output::print_error("quorate: nothing was changed");

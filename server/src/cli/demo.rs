@@ -15,7 +15,9 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use guide::Guide;
+use quorate_clock::TimeSpan;
 use quorate_control::{Control, everywhere};
+use quorate_ctl::{Exit, output, signals};
 use quorate_demo::{
     node::{self, NodeOptions},
     supervisor::{self, Leadership, NodeLine},
@@ -27,11 +29,11 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{output, privileges, signals};
+use super::privileges;
 use crate::{
-    cli::{exit::Exit, logs},
-    configuration::{Listen, TimeSpan},
-    console::{Application, Settings},
+    cli::logs,
+    configuration::Listen,
+    console::{Application, ConsoleSettings},
 };
 
 const CLUSTER: &str = "demo";
@@ -42,7 +44,7 @@ const CONSOLE_ENDS_WITHIN: Duration = Duration::from_millis(4_500);
 const NODES_END_WITHIN: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
-pub struct Demo {
+pub struct DemoArgs {
     /// Port on localhost [default: 7878, or a free port if it is in use]
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
@@ -66,7 +68,7 @@ pub struct Demo {
     log_format: logs::LogFormat,
 }
 
-impl Demo {
+impl DemoArgs {
     pub fn run(self) -> Exit {
         // Routine messages would bury the link.
         logs::start_at("warn", self.log_format);
@@ -90,7 +92,7 @@ impl Demo {
             folder: cluster.folder().to_owned(),
             restart_after: self.restart_after,
         };
-        let settings = Settings::new(data, listen);
+        let settings = ConsoleSettings::new(data, listen);
         let ended = tokio::select! {
             ended = with_console(&cluster, &guide, settings, &stop) => ended,
             () = after(&stop, CONSOLE_ENDS_WITHIN) => Ok(()),
@@ -137,10 +139,10 @@ async fn listen(port: Option<u16>) -> anyhow::Result<Listen> {
 async fn with_console(
     cluster: &supervisor::Demo,
     guide: &Guide,
-    mut settings: Settings,
+    mut settings: ConsoleSettings,
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
-    setup::configure(&mut settings, cluster, guide)?;
+    setup::configure(&mut settings, cluster, &guide.folder)?;
     // The sign-in link works once: a user who only watches for an hour must not be locked out.
     settings.session_idle = settings.session_absolute;
     let application = Application::build(settings).await?;
@@ -156,7 +158,7 @@ async fn with_console(
     );
     let leadership = cluster.leadership();
     let leader = leadership.borrow().clone();
-    output::print(guide.welcome(&link, &cluster.lines(), leader.as_ref()));
+    output::print_lines(guide.welcome(&link, &cluster.lines(), leader.as_ref()));
     let tasks = [
         tokio::spawn(print_started_nodes(cluster.announcements())),
         tokio::spawn(print_leaders(leadership, leader)),
@@ -171,7 +173,7 @@ async fn with_console(
 async fn print_started_nodes(started: Option<mpsc::UnboundedReceiver<NodeLine>>) {
     let Some(mut started) = started else { return };
     while let Some(node) = started.recv().await {
-        output::print(guide::node_line(&node));
+        output::print_lines(guide::node_line(&node));
     }
 }
 
@@ -183,7 +185,7 @@ async fn print_leaders(
     while leadership.changed().await.is_ok() {
         let line = guide::leader_line(leadership.borrow_and_update().as_ref());
         if line != printed {
-            output::print(&line);
+            output::print_lines(&line);
             printed = line;
         }
     }
@@ -213,7 +215,7 @@ async fn first_link(control: &Control) -> anyhow::Result<Secret> {
 
 /// The demo starts this command itself.
 #[derive(Debug, Args)]
-pub struct DemoNode {
+pub struct DemoNodeArgs {
     #[arg(long)]
     dir: PathBuf,
     #[arg(long)]
@@ -230,7 +232,7 @@ pub struct DemoNode {
     first_start: bool,
 }
 
-impl DemoNode {
+impl DemoNodeArgs {
     pub fn run(self) -> Exit {
         logs::start(logs::LogFormat::Text);
         let data_dir = self.dir.clone();

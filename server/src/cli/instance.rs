@@ -4,10 +4,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorate_control::{Control, Operator, Postgres, select_database};
+use quorate_ctl::{Exit, output};
 use quorate_model::{AccessRole, ClusterSelector, Grant};
 
-use super::{INSTALLED_CONFIGURATION, output, parser, privileges};
-use crate::{cli::exit::Exit, configuration::Configuration, console, identity::LOCAL_MODE};
+use super::{INSTALLED_CONFIGURATION, errors, parser, privileges};
+use crate::{configuration::Configuration, console, identity::LOCAL_MODE};
 
 #[derive(Debug, Args)]
 pub struct InstanceArgs {
@@ -66,7 +67,7 @@ impl InstanceArgs {
                 let work = async { command(Instance::open(location).await?).await };
                 privileges::run_as_owner(&data_dir, privileges::Root::Kept, work)
             }
-            Err(error) => output::failed(&error),
+            Err(error) => errors::failed(&error),
         }
     }
 }

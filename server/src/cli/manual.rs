@@ -6,8 +6,9 @@ use anyhow::Context as _;
 use clap::{Args, Command, CommandFactory as _};
 use clap_complete::Shell;
 use clap_mangen::Man;
+use quorate_ctl::{Exit, output};
 
-use super::{Cli, exit::Exit, output};
+use super::{Cli, errors};
 
 const NAME: &str = "quorate";
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -22,35 +23,35 @@ Exit codes: 0 done, 1 failed, 2 wrong usage or configuration, 3 refused as unsaf
 changed since the preview, 5 result unknown, 6 no connection, 7 not allowed, 8 waits for approval.";
 
 #[derive(Debug, Args)]
-pub struct Completions {
+pub struct CompletionsArgs {
     /// The shell that loads the script
     shell: Shell,
 }
 
-impl Completions {
+impl CompletionsArgs {
     pub fn run(self) -> Exit {
         // The library panics if it cannot write, as to a closed pipe.
         let mut script = Vec::<u8>::new();
         clap_complete::generate(self.shell, &mut public_commands(), NAME, &mut script);
-        output::print(String::from_utf8_lossy(&script).trim_end());
+        output::print_verbatim(String::from_utf8_lossy(&script).trim_end());
         Exit::Done
     }
 }
 
 #[derive(Debug, Args)]
-pub struct ManualPages {
+pub struct ManualPagesArgs {
     /// Existing folder for the pages
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
 }
 
-impl ManualPages {
+impl ManualPagesArgs {
     pub fn run(self) -> Exit {
         let mut all = public_commands().disable_help_subcommand(true);
         all.build();
         match write_pages(&all, &self.out) {
             Ok(()) => Exit::Done,
-            Err(error) => output::failed(&error),
+            Err(error) => errors::failed(&error),
         }
     }
 }
@@ -67,7 +68,9 @@ fn write_pages(command: &Command, folder: &Path) -> anyhow::Result<()> {
 /// Without the hidden commands, which the scripts for completion would offer.
 fn public_commands() -> Command {
     let all = Cli::command();
-    let public = all.get_subcommands().filter(|it| !it.is_hide_set());
+    let public = all
+        .get_subcommands()
+        .filter(|command| !command.is_hide_set());
     Command::new(NAME)
         .version(VERSION)
         .about(env!("CARGO_PKG_DESCRIPTION"))

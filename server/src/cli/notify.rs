@@ -3,22 +3,22 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use quorate_ctl::{Exit, output};
 
-use super::{INSTALLED_CONFIGURATION, output, privileges};
+use super::{INSTALLED_CONFIGURATION, errors, privileges};
 use crate::{
-    cli::exit::Exit,
-    configuration::{Configuration, Receiver},
+    configuration::{Configuration, ConfiguredReceiver},
     console::notifications,
 };
 
 #[derive(Debug, Args)]
-pub struct Notify {
+pub struct NotifyArgs {
     #[command(subcommand)]
-    command: Command,
+    command: NotifyCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+enum NotifyCommand {
     /// Send a test notification and print the response
     Test {
         /// Name of the receiver in the configuration
@@ -29,16 +29,22 @@ enum Command {
     },
 }
 
-impl Notify {
+impl NotifyArgs {
     pub fn run(self) -> Exit {
-        let Command::Test { name, config } = self.command;
+        let NotifyCommand::Test { name, config } = self.command;
         let mut configuration = match Configuration::read(&config) {
             Ok(configuration) => configuration,
-            Err(error) => return output::misconfigured(&error),
+            Err(error) => return errors::misconfigured(&error),
         };
         let configured = std::mem::take(&mut configuration.notify);
-        let names: Vec<_> = configured.iter().map(|it| it.name.clone()).collect();
-        let Some(receiver) = configured.into_iter().find(|it| it.name == name) else {
+        let names: Vec<_> = configured
+            .iter()
+            .map(|receiver| receiver.name.clone())
+            .collect();
+        let Some(receiver) = configured
+            .into_iter()
+            .find(|receiver| receiver.name == name)
+        else {
             let names = if names.is_empty() {
                 "the configuration has no [[notify]] block".to_owned()
             } else {
@@ -52,7 +58,7 @@ impl Notify {
     }
 }
 
-async fn send_test(configured: Receiver) -> anyhow::Result<Exit> {
+async fn send_test(configured: ConfiguredReceiver) -> anyhow::Result<Exit> {
     let mut exit = Exit::Done;
     for receiver in notifications::receivers(&[configured])? {
         let name = receiver.name();

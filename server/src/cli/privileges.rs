@@ -9,12 +9,13 @@ use std::{
 };
 
 use anyhow::Context as _;
+use quorate_ctl::Exit;
 use rustix::{
     process::{Gid, Uid, geteuid, getuid},
     thread::{set_thread_groups, set_thread_res_gid, set_thread_res_uid},
 };
 
-use super::{exit::Exit, output};
+use super::errors;
 
 /// The real and the saved user of a thread stay root, for `as_caller`.
 const KEEP: Option<Uid> = None;
@@ -41,7 +42,7 @@ pub fn run_as_owner(
 ) -> Exit {
     match become_owner(data_dir, root) {
         Ok(()) => super::wait_for(work),
-        Err(error) => output::failed(&error),
+        Err(error) => errors::failed(&error),
     }
 }
 
@@ -164,7 +165,8 @@ fn become_user(user: u32, directory_group: u32, root: Root) -> io::Result<()> {
 /// # Errors
 /// Those of `open`, or if the system refuses.
 pub fn as_caller<T>(open: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-    let (caller, owner) = (getuid(), geteuid());
+    let caller = getuid();
+    let owner = geteuid();
     if caller == owner {
         return open();
     }
@@ -187,8 +189,10 @@ fn account(user: u32, accounts: &str) -> Option<(&str, u32)> {
 /// The group of the user's account, or else that of the data directory. Never the group root.
 fn primary_group(user: u32, accounts: &str, directory_group: u32) -> u32 {
     let own = account(user, accounts).map(|(_, group)| group);
-    let mut groups = own.into_iter().chain([directory_group]);
-    groups.find(|group| *group != 0).unwrap_or(NO_GROUP)
+    own.into_iter()
+        .chain([directory_group])
+        .find(|group| *group != 0)
+        .unwrap_or(NO_GROUP)
 }
 
 /// The groups that the user was added to, such as `ssl-cert` for reading keys. Never the group root.

@@ -3,19 +3,18 @@
 
 use anyhow::Context as _;
 use clap::Args;
+use quorate_api::PlanResponse;
 use quorate_control::{database_cause, recovery_without_server};
-use serde_json::json;
+use quorate_ctl::{Exit, RecoveryArgs, output, print_recovery_options, print_runbook};
 
 use super::{
-    ctl::{RecoveryArgs, runbook},
-    exit::Exit,
-    output, privileges, serve,
+    errors, privileges, serve,
     snapshot::source::{SourceArgs, restorable},
 };
 use crate::configuration::Configuration;
 
 #[derive(Debug, Args)]
-pub struct Recover {
+pub struct RecoverArgs {
     #[command(flatten)]
     recovery: RecoveryArgs,
     /// Raft group, in a program with many groups
@@ -28,15 +27,17 @@ pub struct Recover {
     source: SourceArgs,
 }
 
-impl Recover {
+impl RecoverArgs {
     pub fn run(self) -> Exit {
         let mut configuration = match Configuration::read(&self.source.config) {
             Ok(configuration) => configuration,
-            Err(error) => return output::misconfigured(&error),
+            Err(error) => return errors::misconfigured(&error),
         };
         // The secrets of other clusters may be lost.
         let name = self.recovery.cluster.as_str();
-        configuration.clusters.retain(|it| it.name() == name);
+        configuration
+            .clusters
+            .retain(|cluster| cluster.name() == name);
         let data_dir = configuration.data_dir.clone();
         let work = self.print(configuration);
         if data_dir.exists() {
@@ -58,34 +59,35 @@ impl Recover {
             .await
             .unwrap_or_else(|error| {
                 let warning = format!("warning: snapshots are left out: {error:#}");
-                output::print_error(output::plain_lines(&warning));
+                output::print_error_lines(warning);
                 Vec::new()
             });
         if let Some(postgres) = &configuration.database
             && let Err(error) = postgres.inspect().await
         {
-            output::print_error(output::plain(&format!(
+            output::print_error(format!(
                 "warning: cannot use PostgreSQL ({}), so the plan lacks what Quorate has saved about {name}",
                 database_cause(&error)
-            )));
+            ));
         }
         output::print_error(format!("quorate: polling {name} for some seconds"));
         let (options, plan) = recovery_without_server(
-            (&setup, &configuration.data_dir),
+            &setup,
+            &configuration.data_dir,
             self.group.as_deref(),
             &self.recovery.goal(),
             &snapshots,
         )
         .await;
         if !self.json {
-            runbook::print_options(&json!(options));
+            print_recovery_options(&options);
         }
-        match plan {
+        match plan.map(PlanResponse::from) {
             Ok(plan) if self.json => output::json(&plan),
-            Ok(plan) => runbook::print_plan(&json!(plan)),
+            Ok(plan) => print_runbook(&plan),
             Err(checks) => {
                 for check in checks {
-                    output::print_error(output::plain(&format!("quorate: {}", check.text)));
+                    output::print_error(format!("quorate: {}", check.text));
                 }
                 return Ok(Exit::Refused);
             }

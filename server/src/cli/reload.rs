@@ -14,6 +14,7 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use quorate_control::{Control, Reloaded};
+use quorate_ctl::{Exit, output};
 use rustix::process::{Pid, kill_process};
 use tokio::{
     signal::unix::{Signal, SignalKind, signal},
@@ -22,7 +23,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use url::Url;
 
-use super::{INSTALLED_CONFIGURATION, exit::Exit, output, privileges};
+use super::{INSTALLED_CONFIGURATION, errors, privileges};
 use crate::{configuration::Configuration, console::reload::Reloader};
 
 /// The folder of the requests in the data directory.
@@ -33,7 +34,7 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Args)]
-pub struct Reload {
+pub struct ReloadArgs {
     /// Configuration file of the server
     #[arg(long, value_name = "FILE", default_value = INSTALLED_CONFIGURATION)]
     config: PathBuf,
@@ -45,11 +46,11 @@ pub struct Reload {
     pid: Option<i32>,
 }
 
-impl Reload {
+impl ReloadArgs {
     pub fn run(self) -> Exit {
         let data_dir = match Configuration::data_dir_of(&self.config) {
             Ok(data_dir) => data_dir,
-            Err(error) => return output::misconfigured(&error),
+            Err(error) => return errors::misconfigured(&error),
         };
         privileges::run_as_owner(&data_dir, privileges::Root::Kept, async {
             if let Some(pid) = self.pid.and_then(Pid::from_raw)
@@ -69,7 +70,7 @@ impl Reload {
             if !matches!(response, Ok(Some(_)))
                 && let Err(error) = Configuration::read(&self.config)
             {
-                let exit = output::misconfigured(&error);
+                let exit = errors::misconfigured(&error);
                 if quorate_control::is_running(&data_dir).unwrap_or(false) {
                     output::print_error(format!("quorate: {KEPT}"));
                 }
@@ -82,7 +83,7 @@ impl Reload {
             if self.json {
                 output::json(&reloaded)
             } else {
-                output::print(output::plain(&reloaded.to_string()))
+                output::print(reloaded.to_string())
             }
             Ok(Exit::Done)
         })
@@ -178,12 +179,17 @@ impl Requests {
     /// Only files that can take a response and have none yet, so that no request is served again and again.
     fn waiting(&self) -> Vec<(PathBuf, fs::File)> {
         let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten();
-        let requests =
-            entries.filter(|it| it.metadata().is_ok_and(|it| it.is_file() && it.len() == 0));
+        let requests = entries.filter(|entry| {
+            entry
+                .metadata()
+                .is_ok_and(|metadata| metadata.is_file() && metadata.len() == 0)
+        });
         let open = |path: PathBuf| {
             let file = fs::File::options().write(true).open(&path).ok()?;
             Some((path, file))
         };
-        requests.filter_map(|it| open(it.path())).collect()
+        requests
+            .filter_map(|request| open(request.path()))
+            .collect()
     }
 }

@@ -10,7 +10,8 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use quorate_control::{Clock, Restore, RestoreOptions, StorageSettings};
+use quorate_control::{Restore, RestoreOptions, StorageSettings};
+use quorate_ctl::{Exit, output};
 use quorate_domain::text::CONFIRM_RESTORE;
 use quorate_model::Timestamp;
 use quorate_object_storage::{BackupName, decrypt};
@@ -18,8 +19,7 @@ use quorate_object_storage::{BackupName, decrypt};
 use super::{
     audit::public_keys,
     backup::{SqliteArgs, SqliteInstallation},
-    exit::Exit,
-    output, privileges,
+    privileges,
 };
 
 const LATEST: &str = "latest";
@@ -28,7 +28,7 @@ const AGE_HEADER: [u8; 18] = *b"age-encryption.org";
 const CLOCK_TOLERANCE_MS: u64 = 60 * 60 * 1_000;
 
 #[derive(Debug, Args)]
-pub struct RestoreCommand {
+pub struct RestoreArgs {
     /// The file of the backup. With --storage: its name there, or `latest`
     #[arg(value_name = "FILE")]
     backup: PathBuf,
@@ -48,16 +48,19 @@ pub struct RestoreCommand {
     installation: SqliteArgs,
 }
 
-impl RestoreCommand {
+impl RestoreArgs {
     pub fn run(self) -> Exit {
-        self.installation.run(|it| self.execute(it))
+        self.installation
+            .run(|installation| self.execute(installation))
     }
 
     async fn execute(&self, installation: SqliteInstallation) -> anyhow::Result<Exit> {
         let configuration = installation.configuration.as_ref();
-        let has_policies = configuration.is_none_or(|it| {
-            let mut clusters = it.clusters.iter();
-            clusters.any(|cluster| cluster.registration.policy.is_some())
+        let has_policies = configuration.is_none_or(|configuration| {
+            configuration
+                .clusters
+                .iter()
+                .any(|cluster| cluster.registration.policy.is_some())
         });
         let mut options = RestoreOptions {
             named_time: None,
@@ -80,7 +83,7 @@ impl RestoreCommand {
         let source = decrypted(source, self.identity.as_deref(), &restore)?;
         let restored = restore.finish(source, options).await?;
         output::print(format!("restored the backup of {}", restored.at.in_words()));
-        output::print(output::plain_lines(restored.report.to_string().trim_end()));
+        output::print_lines(restored.report.to_string().trim_end());
         if let Some(folder) = restored.set_aside {
             output::print(format!("The previous data is in {}.", folder.display()));
         }
@@ -93,7 +96,7 @@ impl RestoreCommand {
         if has_policies {
             output::print("All policies are paused until `quorate ctl policy resume --all`.");
         }
-        output::print(format!(
+        output::print_lines(format!(
             "\nAll access is suspended. Start Quorate. {CONFIRM_RESTORE}"
         ));
         if self.storage.is_some() && self.keys.is_empty() {
@@ -110,9 +113,10 @@ impl RestoreCommand {
         storage: &StorageSettings,
         restore: &Restore,
     ) -> anyhow::Result<(File, Timestamp)> {
-        let (storage, wanted) = (storage.connect()?, self.backup.to_string_lossy());
+        let storage = storage.connect()?;
+        let wanted = self.backup.to_string_lossy();
         let name = if wanted == LATEST {
-            latest(storage.backups().await?, Clock::new().now())?
+            latest(storage.backups().await?, quorate_clock::now())?
         } else {
             BackupName::parse(&wanted)
                 .context("expected `latest`, or the name of an object in its folder backups")?
@@ -183,7 +187,7 @@ mod tests {
         assert_eq!(latest(own.to_vec(), now).unwrap(), own[1]);
         let mixed = [("a", 1), ("b", 2)].map(name);
         let error = latest(mixed.to_vec(), now).unwrap_err().to_string();
-        assert!(mixed.iter().all(|it| error.contains(&it.to_string())));
+        assert!(mixed.iter().all(|part| error.contains(&part.to_string())));
         assert!(latest(Vec::new(), now).is_err());
     }
 }

@@ -1,17 +1,19 @@
 //! `quorate serve`: runs the server.
 
-use std::path::PathBuf;
+use std::{os::unix::net::UnixDatagram, path::PathBuf};
 
 use clap::Args;
 use quorate_control::{ClusterSetup, ServerLock, select_database};
+use quorate_ctl::{Exit, output, signals};
 use tokio_util::sync::CancellationToken;
 
-use super::{INSTALLED_CONFIGURATION, output, privileges, reload, service_manager, signals};
+use super::{INSTALLED_CONFIGURATION, errors, privileges, reload};
 use crate::{
-    cli::{exit::Exit, logs},
-    configuration::{self, Configuration, ConfigurationError},
+    cli::logs,
+    configuration,
+    configuration::{Configuration, ConfigurationError},
     console::{
-        Application, Settings, copies, notifications,
+        Application, ConsoleSettings, copies, notifications,
         reload::{Reloader, connect},
         standby,
     },
@@ -19,7 +21,7 @@ use crate::{
 };
 
 #[derive(Debug, Args)]
-pub struct Serve {
+pub struct ServeArgs {
     /// Configuration file
     #[arg(long, value_name = "FILE", default_value = INSTALLED_CONFIGURATION)]
     config: PathBuf,
@@ -31,10 +33,10 @@ pub struct Serve {
     log_format: logs::LogFormat,
 }
 
-impl Serve {
+impl ServeArgs {
     pub fn run(self) -> Exit {
         if self.print_config {
-            output::print(configuration::printed().trim_end());
+            output::print_verbatim(configuration::printed().trim_end());
             return Exit::Done;
         }
         logs::start(self.log_format);
@@ -47,7 +49,7 @@ impl Serve {
                     serve(self.config, configuration),
                 )
             }
-            Err(error) => output::misconfigured(&error),
+            Err(error) => errors::misconfigured(&error),
         }
     }
 }
@@ -58,7 +60,7 @@ async fn serve(file: PathBuf, configuration: Configuration) -> anyhow::Result<Ex
     let postgres = configuration.database.clone();
     if let Some(postgres) = &postgres {
         postgres.check_url().map_err(|error| ConfigurationError {
-            problems: vec![format!("database.url_file: {error}")],
+            messages: vec![format!("database.url_file: {error}")],
         })?;
     }
     select_database(&configuration.data_dir, postgres.as_ref())?;
@@ -89,7 +91,7 @@ async fn run_term(
     settings(reloader)?;
     let waiting = stop.child_token();
     let take_over = async {
-        let lock = standby::wait(&configuration, service_manager::report_ready, stop).await;
+        let lock = standby::wait(&configuration, report_ready, stop).await;
         waiting.cancel();
         lock
     };
@@ -114,15 +116,17 @@ async fn run_active(
     lock: Option<ServerLock>,
     stop: &CancellationToken,
 ) -> anyhow::Result<()> {
-    let application = Application::build(Settings {
+    let application = Application::build(ConsoleSettings {
         lock,
         ..settings(reloader)?
     })
     .await?;
     tracing::info!(address = application.address(), "listening");
-    service_manager::report_ready();
-    let (control, site) = (application.control().clone(), application.site().clone());
-    let (ending, closing) = (stop.child_token(), CancellationToken::new());
+    report_ready();
+    let control = application.control().clone();
+    let site = application.site().clone();
+    let ending = stop.child_token();
+    let closing = CancellationToken::new();
     let watching = async {
         ending.run_until_cancelled(control.lock_lost()).await;
         ending.cancel();
@@ -142,12 +146,13 @@ async fn run_active(
     served
 }
 
-fn settings(reloader: &mut Reloader) -> anyhow::Result<Settings> {
-    let (configuration, clusters) = (reloader.configuration(), reloader.clusters()?);
+fn settings(reloader: &mut Reloader) -> anyhow::Result<ConsoleSettings> {
+    let configuration = reloader.configuration();
+    let clusters = reloader.clusters()?;
     let destinations = copies::destinations(&configuration.copies)?;
     let receivers = notifications::receivers(&configuration.notify)?;
     let identity = identity(&configuration)?;
-    let mut settings = Settings::new(configuration.data_dir, configuration.listen);
+    let mut settings = ConsoleSettings::new(configuration.data_dir, configuration.listen);
     settings.configuration = Some(configuration.version);
     settings.certificates = configuration.certificates;
     settings.break_glass = configuration.break_glass;
@@ -174,7 +179,9 @@ fn settings(reloader: &mut Reloader) -> anyhow::Result<Settings> {
     settings.schedules = configuration.schedules;
     let configured = configuration.clusters.into_iter();
     settings.resolver = configuration.resolver;
-    settings.defragmentation = configured.filter_map(|it| it.defragment).collect();
+    settings.defragmentation = configured
+        .filter_map(|cluster| cluster.defragment)
+        .collect();
     Ok(settings)
 }
 
@@ -184,8 +191,8 @@ fn settings(reloader: &mut Reloader) -> anyhow::Result<Settings> {
 /// If a file cannot be used.
 pub fn identity(configuration: &Configuration) -> Result<Identity, ConfigurationError> {
     let identity = configuration.identity.identity();
-    identity.map_err(|problem| ConfigurationError {
-        problems: vec![problem],
+    identity.map_err(|message| ConfigurationError {
+        messages: vec![message],
     })
 }
 
@@ -197,4 +204,16 @@ pub fn setups(configuration: &Configuration) -> anyhow::Result<Vec<ClusterSetup>
     configuration.connections()?;
     let (_, setups) = connect(configuration, |_| None)?;
     Ok(setups)
+}
+
+/// Reports to systemd that the server has started (`Type=notify`).
+/// Does nothing if no service manager is waiting for the report.
+pub fn report_ready() {
+    let Some(socket) = std::env::var_os("NOTIFY_SOCKET") else {
+        return;
+    };
+    let sent = UnixDatagram::unbound().and_then(|own| own.send_to(b"READY=1", socket));
+    if let Err(error) = sent {
+        tracing::warn!("cannot report the start to the service manager: {error}");
+    }
 }

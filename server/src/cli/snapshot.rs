@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_ctl::{Exit, output};
 use serde_json::json;
 
-use super::output;
-use crate::cli::exit::Exit;
+use super::errors;
 
 mod fetch;
 mod list;
@@ -14,13 +14,13 @@ mod restore_test;
 pub(super) mod source;
 
 #[derive(Debug, Args)]
-pub struct Snapshot {
+pub struct SnapshotArgs {
     #[command(subcommand)]
-    command: Command,
+    command: SnapshotCommand,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+enum SnapshotCommand {
     /// Read a complete snapshot file and check its integrity, but not its origin
     Verify {
         /// The snapshot file
@@ -30,27 +30,35 @@ enum Command {
         json: bool,
     },
     /// List the stored snapshots, newest first, and check their signatures
-    List(list::List),
+    List(list::ListSnapshotsArgs),
     /// Download a stored snapshot, check its signature, and decrypt it
-    Fetch(fetch::Fetch),
+    Fetch(fetch::FetchSnapshotArgs),
     /// Start the real program from a stored snapshot, to prove that it can be restored
-    Test(restore_test::Test),
+    Test(restore_test::TestSnapshotArgs),
 }
 
-impl Snapshot {
+impl SnapshotArgs {
     pub fn run(self) -> Exit {
         match self.command {
-            Command::Verify { file, json } => verify(&file, json),
-            Command::List(list) => super::wait_for(list.run()),
-            Command::Fetch(fetch) => super::wait_for(fetch.run()),
-            Command::Test(test) => super::wait_for(test.run()),
+            SnapshotCommand::Verify { file, json } => {
+                verify(&file, if json { PrintAs::Json } else { PrintAs::Text })
+            }
+            SnapshotCommand::List(list) => super::wait_for(list.run()),
+            SnapshotCommand::Fetch(fetch) => super::wait_for(fetch.run()),
+            SnapshotCommand::Test(test) => super::wait_for(test.run()),
         }
     }
 }
 
-fn verify(file: &Path, is_json: bool) -> Exit {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PrintAs {
+    Text,
+    Json,
+}
+
+fn verify(file: &Path, format: PrintAs) -> Exit {
     match quorate_drivers::snapshot::verify(file) {
-        Ok(whole) if is_json => {
+        Ok(whole) if format == PrintAs::Json => {
             let members = whole.members.iter();
             let members = members.map(|(id, votes)| json!({ "id": id, "role": role(*votes) }));
             output::json(&json!({
@@ -65,20 +73,22 @@ fn verify(file: &Path, is_json: bool) -> Exit {
         Ok(whole) => {
             output::print(format!("ok: {}", file.display()));
             output::print(format!("  {} bytes, sha256 {}", whole.bytes, whole.sha256));
-            let number_text =
-                |number: Option<u64>| number.map_or("unknown".to_owned(), |it| it.to_string());
-            let (index, term) = (number_text(whole.index), number_text(whole.term));
+            let number_text = |number: Option<u64>| {
+                number.map_or("unknown".to_owned(), |number| number.to_string())
+            };
+            let index = number_text(whole.index);
+            let term = number_text(whole.term);
             output::print(format!("  index {index}, term {term}"));
             if !whole.members.is_empty() {
                 let members = whole.members.iter();
                 let rows = members.map(|(id, votes)| vec![id.to_string(), role(*votes).to_owned()]);
-                output::table_of(["member", "role"], rows.collect());
+                output::table_of(["member", "role"], rows);
             }
             Exit::Done
         }
         Err(error) => {
             let error = anyhow::Error::from(error).context(file.display().to_string());
-            output::failed(&error)
+            errors::failed(&error)
         }
     }
 }

@@ -4,23 +4,21 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use quorate_app::words::access::grants;
+use quorate_clock::TimeSpan;
+use quorate_ctl::{Exit, output};
 
-use super::{
-    instance::{Instance, InstanceArgs, Roles},
-    output,
-};
-use crate::{cli::exit::Exit, configuration::TimeSpan};
+use super::instance::{Instance, InstanceArgs, Roles};
 
 #[derive(Debug, Args)]
-pub struct Token {
+pub struct TokenArgs {
     #[command(subcommand)]
-    command: Command,
+    command: TokenCommand,
     #[command(flatten)]
     instance_args: InstanceArgs,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+enum TokenCommand {
     /// Create a token, and print its secret on the last line. It cannot be shown again
     Create {
         /// Name of the token, as the audit log shows it
@@ -44,18 +42,19 @@ enum Command {
     },
 }
 
-impl Token {
+impl TokenArgs {
     pub fn run(self) -> Exit {
         self.instance_args
             .run(|instance| self.command.execute(instance))
     }
 }
 
-impl Command {
+impl TokenCommand {
     async fn execute(self, instance: Instance) -> anyhow::Result<Exit> {
-        let (control, operator) = (&instance.control, &instance.operator);
+        let control = &instance.control;
+        let operator = &instance.operator;
         match self {
-            Command::Create {
+            TokenCommand::Create {
                 name,
                 roles,
                 expires,
@@ -73,20 +72,24 @@ impl Command {
                 output::print("API token. It is not shown again:");
                 output::print(secret.reveal());
             }
-            Command::Revoke { name } => {
+            TokenCommand::Revoke { name } => {
                 control.accounts.revoke_token(operator, &name).await?;
                 output::print(format!("Revoked {name}"));
             }
-            Command::List { json } => list(&control.accounts.tokens(operator).await?, json),
+            TokenCommand::List { json } => {
+                let tokens = control.accounts.tokens(operator).await?;
+                if json {
+                    output::json(&tokens);
+                } else {
+                    print_table(&tokens);
+                }
+            }
         }
         Ok(Exit::Done)
     }
 }
 
-pub(super) fn list(tokens: &[quorate_control::Token], json: bool) {
-    if json {
-        return output::json(&tokens);
-    }
+pub(super) fn print_table(tokens: &[quorate_control::Token]) {
     let row = |token: &quorate_control::Token| {
         let until = if token.revoked {
             "revoked".to_owned()
@@ -106,7 +109,7 @@ pub(super) fn list(tokens: &[quorate_control::Token], json: bool) {
         ]
     };
     let heading = ["id", "name", "roles", "valid"];
-    output::table_of(heading, tokens.iter().map(row).collect());
+    output::table_of(heading, tokens.iter().map(row));
 }
 
 fn lifetime(text: &str) -> Result<Duration, String> {

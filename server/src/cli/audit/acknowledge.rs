@@ -3,12 +3,13 @@
 
 use clap::Args;
 use quorate_control::{ControlError, Doubt};
+use quorate_ctl::output;
 use quorate_domain::text::CONFIRM_CLOCK;
 
-use crate::cli::{accounts, instance::Instance, output, tokens};
+use crate::cli::{accounts, instance::Instance, tokens};
 
 #[derive(Debug, Args)]
-pub struct Acknowledge {
+pub struct AcknowledgeArgs {
     /// What happened, and what you checked
     #[arg(long, value_name = "TEXT", required_unless_present = "dry_run")]
     reason: Option<String>,
@@ -20,13 +21,14 @@ pub struct Acknowledge {
     dry_run: bool,
 }
 
-impl Acknowledge {
+impl AcknowledgeArgs {
     pub async fn execute(self, instance: &Instance) -> anyhow::Result<()> {
-        let (control, operator) = (&instance.control, &instance.operator);
+        let control = &instance.control;
+        let operator = &instance.operator;
         let administration = &control.audit_administration;
         let doubt = if self.clock { Doubt::Clock } else { Doubt::Log };
         match administration.suspicion(operator, doubt).await? {
-            Some(suspicion) => output::print(output::plain(&format!("Problem: {suspicion}"))),
+            Some(suspicion) => output::print(format!("Problem: {suspicion}")),
             None if self.dry_run => output::print("There is nothing to acknowledge."),
             None => {}
         }
@@ -38,7 +40,7 @@ impl Acknowledge {
             if !self.clock
                 && let Some(clock) = administration.suspicion(operator, Doubt::Clock).await?
             {
-                output::print(format!("\n{clock} {CONFIRM_CLOCK}"));
+                output::print_lines(format!("\n{clock} {CONFIRM_CLOCK}"));
             }
             return Ok(());
         }
@@ -50,19 +52,20 @@ impl Acknowledge {
 }
 
 async fn print_restored_access(instance: &Instance) -> anyhow::Result<()> {
-    let (control, operator) = (&instance.control, &instance.operator);
+    let control = &instance.control;
+    let operator = &instance.operator;
     let mut enabled = control.accounts.list(operator).await?;
     enabled.retain(|account| !account.disabled);
-    output::print(format!(
+    output::print_lines(format!(
         "\nAccounts that become valid again, with their restored roles, passwords and passkeys: {}",
         enabled.len()
     ));
-    accounts::list(&enabled, false);
+    accounts::print_table(&enabled);
     let mut valid = control.accounts.tokens(operator).await?;
     valid.retain(|token| !token.revoked && token.expires_at > control.now());
-    output::print(format!("\nTokens that become valid again: {}", valid.len()));
-    tokens::list(&valid, false);
-    output::print(
+    output::print_lines(format!("\nTokens that become valid again: {}", valid.len()));
+    tokens::print_table(&valid);
+    output::print_lines(
         "\nRemove access with `quorate user disable NAME` and `quorate token revoke NAME`. \
          Users of a sign-on provider get the roles of the current configuration. \
          Sessions and one-time links end. Changes that wait for approval must be requested again.",

@@ -9,11 +9,12 @@ use quorate_audit_verify::{
     personal::People,
     verify::{self, VerifyError},
 };
-use quorate_control::{Control, ControlError, Hold, audit_people};
+use quorate_control::{Control, ControlError, RetentionHold, audit_people};
+use quorate_ctl::{Exit, output};
 use quorate_model::Timestamp;
 use serde_json::json;
 
-use crate::cli::{exit::Exit, output, privileges, wait_for};
+use crate::cli::{privileges, wait_for};
 
 #[derive(Debug, Args)]
 #[group(required = true, multiple = false)]
@@ -27,7 +28,7 @@ pub struct PersonArgs {
 }
 
 #[derive(Debug, Args)]
-pub struct Erase {
+pub struct EraseArgs {
     #[command(flatten)]
     whom: PersonArgs,
     /// Who requested the erasure and why, without the name of the erased user
@@ -38,26 +39,27 @@ pub struct Erase {
     yes: bool,
 }
 
-impl Erase {
+impl EraseArgs {
     pub async fn execute(self, control: &Control) -> anyhow::Result<Exit> {
         if !self.yes {
-            output::print_error(
+            output::print_error_lines(
                 "This permanently destroys the encryption keys of this person's data in the log.\nThe entries stay and show (erased) instead of the name. Earlier exports, backups,\nand entries of schema 1 (not encrypted) still contain the name.\nTo continue, add --yes.",
             );
             return Ok(Exit::Failed);
         }
         let operator = control.access.command_line_operator();
-        let whom = (self.whom.subject.as_deref(), self.whom.name.as_deref());
+        let subject = self.whom.subject.as_deref();
+        let name = self.whom.name.as_deref();
         let erased = control
             .audit_administration
-            .erase(&operator, whom, &self.reason)
+            .erase(&operator, subject, name, &self.reason)
             .await?;
         output::print(format!(
             "Destroyed {} keys. The data that they encrypted can no longer be read.",
             erased.keys
         ));
         if erased.is_in_postgres {
-            output::print_error(quorate_app::words::erasure::IN_POSTGRES);
+            output::print_error_lines(quorate_app::words::erasure::IN_POSTGRES);
         } else if !erased.settled {
             output::print_error(
                 "The log is being read at the moment, so quorate-audit.db-wal still contains the keys. Quorate removes them with its next write, or when the log is closed.",
@@ -103,7 +105,7 @@ impl HoldCommand {
         let administration = &control.audit_administration;
         match self {
             Self::Add { from, to, reason } => {
-                let added = administration.add_hold(&operator, (from, to), &reason);
+                let added = administration.add_hold(&operator, from, to, &reason);
                 output::print(added.await?.id);
             }
             Self::List { json } => list(&administration.holds(&operator).await?, json),
@@ -116,22 +118,28 @@ impl HoldCommand {
     }
 }
 
-fn list(holds: &[Hold], is_json: bool) {
+fn list(holds: &[RetentionHold], is_json: bool) {
     if is_json {
-        let item = |it: &Hold| json!({ "id": it.id, "from": it.from, "to": it.to, "since": it.since, "reason": it.reason });
+        let item = |hold: &RetentionHold| json!({ "id": hold.id, "from": hold.from, "to": hold.to, "since": hold.since, "reason": hold.reason });
         return output::json(&holds.iter().map(item).collect::<Vec<_>>());
     }
-    let time = |time: Option<Timestamp>| time.map_or_else(|| "-".to_owned(), |it| it.to_string());
-    let row = |it: &Hold| {
-        let (id, since, reason) = (it.id.clone(), it.since.to_string(), it.reason.clone());
-        vec![id, time(it.from), time(it.to), since, reason]
+    let time =
+        |time: Option<Timestamp>| time.map_or_else(|| "-".to_owned(), |time| time.to_string());
+    let row = |hold: &RetentionHold| {
+        vec![
+            hold.id.clone(),
+            time(hold.from),
+            time(hold.to),
+            hold.since.to_string(),
+            hold.reason.clone(),
+        ]
     };
     let heading = ["id", "from", "to", "since", "reason"];
-    output::table_of(heading, holds.iter().map(row).collect());
+    output::table_of(heading, holds.iter().map(row));
 }
 
 #[derive(Debug, Args)]
-pub struct Read {
+pub struct ReadAuditArgs {
     /// A bundle
     bundle: PathBuf,
     /// Data directory of the server, for keys that are not in the bundle
@@ -139,7 +147,7 @@ pub struct Read {
     people: Option<PathBuf>,
 }
 
-impl Read {
+impl ReadAuditArgs {
     pub fn run(self) -> Exit {
         match &self.people {
             Some(data_dir) => {

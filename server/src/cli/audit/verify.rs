@@ -3,28 +3,29 @@
 use std::{
     fmt::Display,
     fs::File,
-    io::Read as _,
+    io::{Read as _, Seek as _},
     path::{Path, PathBuf},
 };
 
 use anyhow::Context as _;
 use clap::Args;
+use flate2::read::DeflateDecoder;
 use quorate_audit_verify::{
     external_copies::ExternalCopies,
     manifest::{Digesting, Manifest},
-    note::{Note, VerifierKey, verifier_keys},
+    note::{SignedNote, VerifierKey, verifier_keys},
     report::Report,
     tlog_proof::{self, TlogProof},
     verify::{self, TrustedInputs},
 };
+use quorate_ctl::{Exit, output};
+use rawzip::{FileReader, RECOMMENDED_BUFFER_SIZE, ZipArchive, ZipArchiveEntryWayfinder};
 
 use super::entry_of;
-use crate::cli::{exit::Exit, output, privileges};
-
-mod package;
+use crate::cli::{errors, privileges};
 
 #[derive(Debug, Args)]
-pub struct Verify {
+pub struct VerifyAuditArgs {
     /// A bundle, a ZIP file with a report, a .tlog-proof, a .manifest, or a data directory
     what: PathBuf,
     /// Trusted public key, or a file with such keys; repeatable
@@ -39,14 +40,14 @@ pub struct Verify {
     entry: Option<PathBuf>,
 }
 
-impl Verify {
+impl VerifyAuditArgs {
     pub fn run(self) -> Exit {
         if self.what.is_dir() {
             let work = self.check_directory();
             return privileges::run_as_owner(&self.what, privileges::Root::Kept, work);
         }
         let checked = self.check_file();
-        checked.unwrap_or_else(|error| output::failed(&error))
+        checked.unwrap_or_else(|error| errors::failed(&error))
     }
 
     fn trusted(&self) -> anyhow::Result<(Vec<VerifierKey>, ExternalCopies)> {
@@ -87,10 +88,14 @@ impl Verify {
         if tlog_proof::is_one(beginning.get(..read).unwrap_or_default()) {
             return self.proof(&keys);
         }
-        if package::is_one(beginning.get(..read).unwrap_or_default()) {
-            return package::verify(file, known);
+        if is_zip(beginning.get(..read).unwrap_or_default()) {
+            return verify_zip(file, known);
         }
-        if self.what.extension().is_some_and(|it| it == "manifest") {
+        if self
+            .what
+            .extension()
+            .is_some_and(|extension| extension == "manifest")
+        {
             return self.manifest(&keys);
         }
         Ok(bundle(file, known))
@@ -157,7 +162,7 @@ fn signed_export(
     let mut digest = Digesting::new(std::io::sink());
     std::io::copy(&mut export, &mut digest)?;
     let found = digest.take("");
-    let note = Note::parse(manifest);
+    let note = SignedNote::parse(manifest);
     let signers = note
         .as_ref()
         .map(|note| note.signers(keys).unwrap_or_default());
@@ -198,7 +203,7 @@ fn open(path: &Path) -> anyhow::Result<File> {
 }
 
 fn not_proved(why: impl Display) -> Exit {
-    output::print(format!("ERROR      {why}\nNOT PROVED"));
+    output::print_lines(format!("ERROR      {why}\nNOT PROVED"));
     Exit::Failed
 }
 
@@ -221,7 +226,7 @@ fn read_copies(path: &Path, copies: &mut ExternalCopies) -> anyhow::Result<()> {
 }
 
 fn print_report(report: &Report) -> Exit {
-    output::print(report.to_string());
+    output::print_lines(report.to_string());
     if report.is_complete() {
         Exit::Done
     } else {
@@ -246,4 +251,57 @@ pub fn public_keys(arguments: &[String]) -> anyhow::Result<Vec<VerifierKey>> {
         "the given files contain no public key"
     );
     Ok(keys)
+}
+
+const DAMAGED: &str = "cannot read the ZIP file";
+
+/// Whether a file begins like a ZIP file.
+fn is_zip(beginning: &[u8]) -> bool {
+    beginning.starts_with(b"PK\x03\x04")
+}
+
+/// Verifies the bundle in a ZIP file, and that its report is the one that Quorate signed.
+fn verify_zip(file: File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
+    let mut buffer = vec![0; RECOMMENDED_BUFFER_SIZE];
+    let archive = ZipArchive::from_file(file, &mut buffer).context(DAMAGED)?;
+    let mut found = Vec::new();
+    let mut entries = archive.entries(&mut buffer);
+    while let Some(entry) = entries.next_entry().context(DAMAGED)? {
+        let name = String::from_utf8_lossy(entry.file_path().as_ref()).into_owned();
+        found.push((name, entry.wayfinder()));
+    }
+    let unpacked = |ending: &str| -> anyhow::Result<(String, File)> {
+        let member = found.iter().find(|(name, _)| name.ends_with(ending));
+        let (name, location) =
+            member.with_context(|| format!("the ZIP file has no {ending} file"))?;
+        let file = unpack(&archive, *location).with_context(|| format!("cannot unpack {name}"))?;
+        Ok((name.clone(), file))
+    };
+    let (_, records) = unpacked(".tar")?;
+    let whole = bundle(records, known);
+    if known.keys.is_empty() {
+        return Ok(whole);
+    }
+    let (name, report) = unpacked(".pdf")?;
+    let (_, mut manifest) = unpacked(".pdf.manifest")?;
+    let mut note = String::new();
+    manifest.read_to_string(&mut note)?;
+    let signed = signed_export(&name, report, &note, known.keys)?;
+    Ok(match signed {
+        Exit::Done => whole,
+        other => other,
+    })
+}
+
+/// Unpacks a file to a temporary one, which disappears when closed.
+fn unpack(
+    archive: &ZipArchive<FileReader>,
+    location: ZipArchiveEntryWayfinder,
+) -> anyhow::Result<File> {
+    let entry = archive.get_entry(location)?;
+    let content = DeflateDecoder::new(entry.reader());
+    let mut file = tempfile::tempfile()?;
+    std::io::copy(&mut entry.verifying_reader(content), &mut file)?;
+    file.rewind()?;
+    Ok(file)
 }

@@ -1,23 +1,23 @@
 //! One result of `quorate check`, for people and as JSON.
 
+use quorate_ctl::{output, output::TerminalLine};
 use quorate_domain::text::work_unreadable;
 use quorate_model::{Issue, IssueCode, Severity, UnreadableWork};
 use serde::Serialize;
 
-use crate::cli::output;
-
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Mark {
+pub enum CheckMark {
     Ok,
     /// Does not change the exit code.
     Warning,
-    Problem,
+    #[serde(rename = "problem")]
+    Failure,
 }
 
 #[derive(Serialize)]
-pub struct Line {
-    pub result: Mark,
+pub struct CheckLine {
+    pub result: CheckMark,
     /// The name of a cluster, or a key of the configuration.
     subject: String,
     /// Only results for clusters have one.
@@ -32,8 +32,8 @@ struct Advice {
     command: Option<String>,
 }
 
-impl Line {
-    pub fn new(result: Mark, subject: &str, text: impl Into<String>) -> Self {
+impl CheckLine {
+    pub fn new(result: CheckMark, subject: &str, text: impl Into<String>) -> Self {
         Self {
             result,
             subject: subject.to_owned(),
@@ -58,17 +58,17 @@ impl Line {
                     command: step.command,
                 })
                 .collect(),
-            ..Self::new(Mark::Problem, subject, statement.text)
+            ..Self::new(CheckMark::Failure, subject, statement.text)
         }
     }
 
     /// The result of connecting to `target`.
     pub fn of_connection(subject: &str, target: &str, result: Result<(), impl ToString>) -> Self {
         match result {
-            Ok(()) => Self::new(Mark::Ok, subject, format!("{target} is reachable")),
+            Ok(()) => Self::new(CheckMark::Ok, subject, format!("{target} is reachable")),
             Err(why) => {
                 let text = format!("{target}: {}", why.to_string());
-                Self::new(Mark::Problem, subject, text)
+                Self::new(CheckMark::Failure, subject, text)
             }
         }
     }
@@ -78,9 +78,9 @@ impl Line {
         // able to pass.
         let result = match (issue.code, issue.severity) {
             (IssueCode::ToleranceNone | IssueCode::NoAuthentication, _) | (_, Severity::Info) => {
-                Mark::Warning
+                CheckMark::Warning
             }
-            _ => Mark::Problem,
+            _ => CheckMark::Failure,
         };
         let next_steps = issue.next_steps.iter().map(|step| Advice {
             text: step.text.clone(),
@@ -105,19 +105,21 @@ impl Line {
         self
     }
 
-    pub fn print(&self, print_line: fn(String)) {
+    pub fn print(&self, print_line: fn(TerminalLine)) {
         let mark = match self.result {
-            Mark::Ok => "ok  ",
-            Mark::Warning => "warn",
-            Mark::Problem => "FAIL",
+            CheckMark::Ok => "ok  ",
+            CheckMark::Warning => "warn",
+            CheckMark::Failure => "FAIL",
         };
         let code = self.code.as_ref().map(|code| format!("{code}: "));
-        let (subject, code, text) = (&self.subject, code.unwrap_or_default(), &self.text);
+        let subject = &self.subject;
+        let code = code.unwrap_or_default();
+        let text = &self.text;
         print_line(output::marked(&format!("{mark}  {subject}  {code}{text}")));
         for step in &self.next_steps {
-            print_line(output::plain(&format!("      {}", step.text)));
+            print_line(format!("      {}", step.text).into());
             for line in step.command.iter().flat_map(|command| command.lines()) {
-                print_line(output::plain(&format!("        {line}")));
+                print_line(format!("        {line}").into());
             }
         }
     }

@@ -1,18 +1,19 @@
 //! The `[[clusters]]` block: its text, its default name and its seeds. No I/O.
 
+use quorate_ctl::Exit;
 use quorate_drivers::http::{address_of, is_loopback, may_follow, origin};
 use quorate_model::{Kind, Observation, Role};
 use toml::Value;
 use url::Url;
 
-use super::{Connect, stop::Stop};
-use crate::{cli::exit::Exit, configuration::Configuration};
+use super::{ConnectArgs, error::ConnectFailure};
+use crate::configuration::Configuration;
 
 /// Leaves room for a number.
 const DEFAULT_NAME_LENGTH: usize = 50;
 
 pub struct Block<'a> {
-    pub options: &'a Connect,
+    pub options: &'a ConnectArgs,
     pub name: String,
     pub kind: Kind,
     pub seeds: Vec<String>,
@@ -55,26 +56,29 @@ impl Block<'_> {
 
     /// A configuration with only this cluster, read from the same text that the user gets. It takes
     /// from `installed` what applies to all clusters.
-    pub fn parse(&self, installed: Option<&Configuration>) -> Result<Configuration, Stop> {
-        let read_only = installed.is_some_and(|it| it.read_only);
+    pub fn parse(
+        &self,
+        installed: Option<&Configuration>,
+    ) -> Result<Configuration, ConnectFailure> {
+        let read_only = installed.is_some_and(|configuration| configuration.read_only);
         let mut text = format!("read_only = {read_only}\n");
-        if let Some(resolver) = installed.and_then(|it| it.resolver) {
+        if let Some(resolver) = installed.and_then(|configuration| configuration.resolver) {
             text += &format!("[server]\nresolver = \"{resolver}\"\n");
         }
         parse(&(text + &self.to_toml()))
     }
 }
 
-fn parse(text: &str) -> Result<Configuration, Stop> {
+fn parse(text: &str) -> Result<Configuration, ConnectFailure> {
     Configuration::parse(text, []).map_err(|error| {
-        let problems = error.problems.join("; ").replace("clusters[0].", "");
-        let text = format!("The options are not valid: {problems}.");
-        Stop::new(Exit::Usage, "invalid-option", text)
+        let errors = error.messages.join("; ").replace("clusters[0].", "");
+        let text = format!("The options are not valid: {errors}.");
+        ConnectFailure::new(Exit::Usage, "invalid-option", text)
     })
 }
 
 /// Applies the rule of the configuration, before the name becomes part of a path.
-pub fn require_valid_name(name: &str) -> Result<(), Stop> {
+pub fn require_valid_name(name: &str) -> Result<(), ConnectFailure> {
     let name = Value::from(name);
     parse(&format!(
         "[[clusters]]\nname = {name}\nkind = \"simulated\"\n"
@@ -98,10 +102,14 @@ pub fn default_name(
         let name = words.join("-").to_ascii_lowercase();
         name.chars().take(DEFAULT_NAME_LENGTH).collect::<String>()
     };
-    let mut candidates = reported.into_iter().chain(host).map(clean);
-    let base = candidates.find(|name| name.len() > 1);
+    let base = reported
+        .into_iter()
+        .chain(host)
+        .map(clean)
+        .find(|name| name.len() > 1);
     let base = base.unwrap_or_else(|| kind.map_or("cluster", Kind::as_str).to_owned());
-    let (mut name, mut number) = (base.clone(), 1);
+    let mut name = base.clone();
+    let mut number = 1;
     while is_taken(&name) {
         number += 1;
         name = format!("{base}-{number}");
@@ -117,7 +125,7 @@ pub fn seeds(first: &Url, observation: &Observation) -> Vec<String> {
         .nodes
         .iter()
         .filter(|node| {
-            let member = membership.and_then(|it| it.member(&node.id));
+            let member = membership.and_then(|membership| membership.member(&node.id));
             node.answered() && member.is_some_and(|member| member.role == Role::Voter)
         })
         .filter_map(|node| origin(node.asked.as_deref()?).ok())
@@ -148,14 +156,14 @@ mod tests {
             (None, "http://localhost:2379", "etcd"),
         ] {
             let url = address.parse().unwrap();
-            let name = default_name(reported, &url, Some(Kind::Etcd), |it| it == "taken");
+            let name = default_name(reported, &url, Some(Kind::Etcd), |name| name == "taken");
             assert_eq!(name, expected);
             require_valid_name(&name).unwrap();
         }
         assert!(require_valid_name("../quorate").is_err());
     }
 
-    fn block(options: &Connect) -> Block<'_> {
+    fn block(options: &ConnectArgs) -> Block<'_> {
         Block {
             options,
             name: "eu".to_owned(),

@@ -7,12 +7,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use quorate_ctl::{Exit, output};
 use quorate_domain::text::quoted;
 use rustix::process::{getegid, geteuid, getuid};
 
-use super::stop::Stop;
+use super::error::ConnectFailure;
 use crate::{
-    cli::{exit::Exit, instance::last_run, output, privileges, reload},
+    cli::{instance::last_run, privileges, reload},
     configuration::{Configuration, ConfigurationError, INSTALLED_CONFIGURATION, additions_dir},
     console::ADDRESS_FILE,
 };
@@ -70,31 +71,37 @@ impl Installation {
     pub fn hides(&self, path: &Path) -> bool {
         self.is_packaged()
             && Path::new("/run/systemd/system").exists()
-            && HIDDEN_BY_SYSTEMD.iter().any(|it| path.starts_with(it))
+            && HIDDEN_BY_SYSTEMD
+                .iter()
+                .any(|folder| path.starts_with(folder))
     }
 
     /// Saves the block in a new file, and keeps that only if the whole configuration is valid with it.
-    pub fn add(&self, name: &str, block: &str) -> Result<PathBuf, Stop> {
+    pub fn add(&self, name: &str, block: &str) -> Result<PathBuf, ConnectFailure> {
         let folder = additions_dir(&self.file);
         let file = folder.join(format!("{name}.toml"));
         let add = || -> io::Result<Option<String>> {
             create(&folder, &file, block)?;
-            let problem = match Configuration::read(&self.file) {
+            let error = match Configuration::read(&self.file) {
                 Ok(configuration) if has_cluster(&configuration, name) => return Ok(None),
                 Ok(_) => "Quorate does not read a file with this name".to_owned(),
-                Err(error) => error.problems.join("; "),
+                Err(error) => error.messages.join("; "),
             };
             fs::remove_file(&file)?;
-            Ok(Some(problem))
+            Ok(Some(error))
         };
         let shown = file.display().to_string();
         match privileges::as_caller(add) {
             Ok(None) => Ok(file),
-            Ok(Some(problem)) => {
+            Ok(Some(error)) => {
                 let text = format!(
-                    "The configuration is not valid with this cluster, so {shown} was removed again: {problem}."
+                    "The configuration is not valid with this cluster, so {shown} was removed again: {error}."
                 );
-                Err(Stop::new(Exit::Usage, "invalid-configuration", text))
+                Err(ConnectFailure::new(
+                    Exit::Usage,
+                    "invalid-configuration",
+                    text,
+                ))
             }
             Err(error) => {
                 let text = format!("Cannot create {shown}: {error}.");
@@ -105,15 +112,15 @@ impl Installation {
                     io::ErrorKind::PermissionDenied => "Run this command with sudo.",
                     _ => "Run this command without --write, and add the block yourself.",
                 };
-                Err(Stop::new(Exit::Failed, "not-written", text).hint(hint))
+                Err(ConnectFailure::new(Exit::Failed, "not-written", text).hint(hint))
             }
         }
     }
 
     /// Makes the server read `added`. Returns what it has applied; `None` if no server runs.
-    pub async fn reload(&self, added: &Path) -> Result<Option<String>, Stop> {
+    pub async fn reload(&self, added: &Path) -> Result<Option<String>, ConnectFailure> {
         let error = match reload::ask_server(self.data_dir()).await {
-            Ok(reloaded) => return Ok(reloaded.map(|it| it.to_string())),
+            Ok(reloaded) => return Ok(reloaded.map(|reloaded| reloaded.to_string())),
             Err(error) => error,
         };
         let text = format!(
@@ -125,7 +132,7 @@ impl Installation {
         } else {
             format!(" --config {}", quoted(&self.file.display().to_string()))
         };
-        Err(Stop::new(Exit::Failed, "not-reloaded", text)
+        Err(ConnectFailure::new(Exit::Failed, "not-reloaded", text)
             .hint("Remove the cause.")
             .next(format!("{}quorate reload{config}", sudo())))
     }
@@ -137,7 +144,10 @@ impl Installation {
 }
 
 fn has_cluster(configuration: &Configuration, name: &str) -> bool {
-    configuration.clusters.iter().any(|it| it.name() == name)
+    configuration
+        .clusters
+        .iter()
+        .any(|cluster| cluster.name() == name)
 }
 
 /// A reload sees the whole file or none. It has only the paths of secrets, so everybody who can enter the
@@ -196,7 +206,7 @@ mod tests {
         let main = dir.path().join("quorate.toml");
         fs::write(&main, block("first")).unwrap();
         let installation = Installation::find(Some(&main), true).unwrap().unwrap();
-        let code = |stop: Stop| serde_json::json!(stop)["code"].clone();
+        let code = |error: ConnectFailure| serde_json::json!(error)["code"].clone();
 
         let file = installation.add("second", &block("second")).unwrap();
         let mode = fs::metadata(&file).unwrap().permissions().mode();

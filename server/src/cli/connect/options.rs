@@ -3,9 +3,9 @@
 use std::{fs, io, net::SocketAddr, path::PathBuf};
 
 use clap::{Args, ValueEnum};
+use quorate_ctl::Exit;
 use quorate_domain::text::quoted;
 use quorate_drivers::{
-    credential_guide::CredentialMethod,
     discovery::Seed,
     http::{address_of, origin},
     recognition::Transport,
@@ -13,14 +13,14 @@ use quorate_drivers::{
 use quorate_model::{Kind, Secret};
 use url::Url;
 
-use super::{installation::sudo, stop::Stop};
-use crate::cli::{exit::Exit, parser, privileges};
+use super::{credential_guide::CredentialMethod, error::ConnectFailure, installation::sudo};
+use crate::cli::{parser, privileges};
 
 const CREDENTIAL: &str = "Credential";
 const LOGIN: &str = "Login for OpenBao and Vault, instead of a token";
 
 #[derive(Debug, Args)]
-pub struct Connect {
+pub struct ConnectArgs {
     /// API address of one member, like https://bao-1.example:8200
     #[arg(value_name = "URL")]
     pub(super) address: String,
@@ -117,8 +117,9 @@ fn absolute(path: &str) -> Result<String, io::Error> {
 }
 
 fn real_kind(text: &str) -> Option<Kind> {
-    let mut kinds = Kind::ALL.into_iter();
-    kinds.find(|kind| kind.as_str() == text && !kind.profile().is_simulated)
+    Kind::ALL
+        .into_iter()
+        .find(|kind| kind.as_str() == text && !kind.is_simulated())
 }
 
 /// Keys of the configuration with their values.
@@ -138,7 +139,7 @@ pub fn option(key: &str) -> String {
     }
 }
 
-impl Connect {
+impl ConnectArgs {
     /// The keys of `[[clusters]]` that say how to reach the members.
     pub(super) fn access_keys(&self) -> Keys<'_> {
         given(&[
@@ -188,7 +189,7 @@ impl Connect {
 
     /// This command with another address, and with `changes` set. An empty value is a flag.
     pub(super) fn command(&self, address: &str, changes: &[(&'static str, String)]) -> String {
-        let config = self.config.as_ref().map(|it| it.display().to_string());
+        let config = self.config.as_ref().map(|path| path.display().to_string());
         let mut keys = given(&[
             ("name", self.name.as_deref()),
             ("kind", self.kind.map(Kind::as_str)),
@@ -201,7 +202,7 @@ impl Connect {
         keys.extend(
             self.join_allowed
                 .iter()
-                .map(|it| ("join_allowed", it.as_str())),
+                .map(|allowed| ("join_allowed", allowed.as_str())),
         );
         keys.extend(given(&[
             ("config", config.as_deref()),
@@ -218,12 +219,12 @@ impl Connect {
     }
 
     /// Never guesses a scheme: with the wrong guess, the credential would travel unencrypted.
-    pub(super) fn origin(&self) -> Result<Url, Stop> {
+    pub(super) fn origin(&self) -> Result<Url, ConnectFailure> {
         let text = self.address.trim();
         if let Ok(url) = origin(text) {
             return Ok(url);
         }
-        let invalid = |why: &str| Stop::new(Exit::Usage, "invalid-address", why);
+        let invalid = |why: &str| ConnectFailure::new(Exit::Usage, "invalid-address", why);
         // The address is not quoted, because it may contain a password.
         if text.contains('@') {
             let hint = "Give the credential with --username and --password-file, or --token-file.";
@@ -237,31 +238,38 @@ impl Connect {
             && let Ok(url) = origin(&format!("https://{text}"))
         {
             let text = "The address has no scheme.";
-            return Err(Stop::new(Exit::Usage, "missing-scheme", text)
+            return Err(ConnectFailure::new(Exit::Usage, "missing-scheme", text)
                 .hint("Begin it with https://, or with http:// if the member does not use TLS.")
                 .next(self.command(&address_of(&url), &[])));
         }
-        let stop = invalid(
+        let error = invalid(
             "The address must have only a scheme, a host and a port, like https://bao-1.example:8200.",
         );
         let parsed = Url::parse(text).ok();
         Err(
             match parsed.and_then(|url| origin(&address_of(&url)).ok()) {
-                Some(url) => stop.next(self.command(&address_of(&url), &[])),
-                None => stop,
+                Some(url) => error.next(self.command(&address_of(&url), &[])),
+                None => error,
             },
         )
     }
 
     /// Reads the certificates with the rights of the caller, who may not have given them to the service yet.
-    pub(super) fn transport(&self, resolver: Option<SocketAddr>) -> Result<Transport, Stop> {
-        let read = |key: &str, path: Option<&str>, begins: &str| -> Result<Option<String>, Stop> {
+    pub(super) fn transport(
+        &self,
+        resolver: Option<SocketAddr>,
+    ) -> Result<Transport, ConnectFailure> {
+        let read = |key: &str,
+                    path: Option<&str>,
+                    begins: &str|
+         -> Result<Option<String>, ConnectFailure> {
             let Some(path) = path else { return Ok(None) };
             let text = privileges::as_caller(|| read_file(path));
-            let text = text.map_err(|error| Stop::unreadable(key, path, &error))?;
+            let text =
+                text.map_err(|error| ConnectFailure::unreadable(&option(key), path, &error))?;
             if !text.contains(begins) {
                 let error = io::Error::other(format!("it has no {begins} in PEM format"));
-                return Err(Stop::unreadable(key, path, &error));
+                return Err(ConnectFailure::unreadable(&option(key), path, &error));
             }
             Ok(Some(text))
         };
@@ -300,14 +308,14 @@ pub mod tests {
     use super::*;
 
     #[derive(Parser)]
-    struct Line {
+    struct CheckLine {
         #[command(flatten)]
-        connect: Connect,
+        connect: ConnectArgs,
     }
 
-    pub fn parsed(arguments: &str) -> Connect {
+    pub fn parsed(arguments: &str) -> ConnectArgs {
         let words = ["connect"].into_iter().chain(arguments.split(' '));
-        Line::try_parse_from(words).unwrap().connect
+        CheckLine::try_parse_from(words).unwrap().connect
     }
 
     #[test]
@@ -332,11 +340,11 @@ pub mod tests {
             ("root:hunter2@etcd:2379", "invalid-address", None),
             ("tcp://etcd:2379", "invalid-address", None),
         ] {
-            let stop = serde_json::json!(parsed(address).origin().unwrap_err());
-            assert_eq!(stop["code"], code, "{address}");
-            let command = stop["next_command"].as_str();
-            assert_eq!(command.and_then(|it| it.rsplit(' ').next()), next);
-            assert!(!stop.to_string().contains("hunter2"));
+            let error = serde_json::json!(parsed(address).origin().unwrap_err());
+            assert_eq!(error["code"], code, "{address}");
+            let command = error["next_command"].as_str();
+            assert_eq!(command.and_then(|command| command.rsplit(' ').next()), next);
+            assert!(!error.to_string().contains("hunter2"));
         }
     }
 }

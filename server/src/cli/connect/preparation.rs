@@ -2,25 +2,23 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_ctl::Exit;
 use quorate_domain::text::quoted;
-use quorate_drivers::{
-    credential_guide::{CredentialGuide, CredentialMethod, GuideContext},
-    http::address_of,
-    recognition::RecognizedBackend,
-};
+use quorate_drivers::{http::address_of, recognition::RecognizedBackend};
 use quorate_model::Kind;
 use url::Url;
 
 use super::{
-    Connect, block,
+    ConnectArgs, block,
+    credential_guide::{CredentialGuide, CredentialMethod, GuideContext},
+    error::ConnectFailure,
     installation::{Installation, service_group, sudo},
-    options::read_file,
-    stop::Stop,
+    options::{option, read_file},
 };
-use crate::cli::{exit::Exit, privileges};
+use crate::cli::privileges;
 
 pub struct Preparation<'a> {
-    options: &'a Connect,
+    options: &'a ConnectArgs,
     address: String,
     name: &'a str,
     installation: Option<&'a Installation>,
@@ -30,11 +28,11 @@ pub struct Preparation<'a> {
 
 impl<'a> Preparation<'a> {
     pub fn new(
-        options: &'a Connect,
+        options: &'a ConnectArgs,
         url: &Url,
         name: &'a str,
         installation: Option<&'a Installation>,
-    ) -> Result<Self, Stop> {
+    ) -> Result<Self, ConnectFailure> {
         block::require_valid_name(name)?;
         let folder = match installation {
             Some(installation) => installation.folder().to_owned(),
@@ -72,11 +70,11 @@ impl<'a> Preparation<'a> {
     }
 
     /// For a port that reveals nothing without a client certificate.
-    pub fn for_client_certificate(&self, likely: Option<Kind>) -> Stop {
+    pub fn for_client_certificate(&self, likely: Option<Kind>) -> ConnectFailure {
         let mut guide = CredentialGuide::default();
         guide.add_client_certificate(&self.context());
-        if let Err(stop) = self.add_file_steps(&mut guide) {
-            return stop;
+        if let Err(error) = self.add_file_steps(&mut guide) {
+            return error;
         }
         let guess = likely.map(|kind| format!(" It is probably {}.", kind.title()));
         let text = format!(
@@ -84,23 +82,21 @@ impl<'a> Preparation<'a> {
             self.address,
             guess.unwrap_or_default()
         );
-        self.stop(
-            Stop::new(Exit::NotAllowed, "client-certificate-missing", text),
+        self.with_guide(
+            ConnectFailure::new(Exit::NotAllowed, "client-certificate-missing", text),
             guide,
         )
     }
 
     /// Passes if the options name a credential that suits the backend, in files that the service can read.
-    pub fn require_files(&self, backend: &RecognizedBackend) -> Result<(), Stop> {
-        let (methods, title) = (
-            CredentialMethod::of_backend(backend.kind),
-            backend.kind.title(),
-        );
+    pub fn require_files(&self, backend: &RecognizedBackend) -> Result<(), ConnectFailure> {
+        let methods = CredentialMethod::of_backend(backend.kind);
+        let title = backend.kind.title();
         let missing = match self.options.credential() {
             Some((method, _)) if !methods.contains(&method) => {
                 let text = format!("{title} does not accept this type of credential.");
                 let hint = "Run this command without it to see what is needed.";
-                return Err(Stop::new(Exit::Usage, "wrong-credential", text).hint(hint));
+                return Err(ConnectFailure::new(Exit::Usage, "wrong-credential", text).hint(hint));
             }
             Some((method, is_complete)) => (!is_complete).then_some(method),
             None => methods
@@ -113,33 +109,35 @@ impl<'a> Preparation<'a> {
             guide.add_credential(backend.kind, method, &self.context());
         }
         self.add_file_steps(&mut guide)?;
-        let stop = match missing {
+        let error = match missing {
             Some(_) => {
                 let text = "Quorate needs a credential for this cluster.";
-                Stop::new(Exit::NotAllowed, "credential-missing", text)
+                ConnectFailure::new(Exit::NotAllowed, "credential-missing", text)
             }
             None if guide.steps.is_empty() => return Ok(()),
             None => {
                 let text = "The service cannot read all files of this cluster.";
-                Stop::new(Exit::Usage, "unreadable-for-service", text)
+                ConnectFailure::new(Exit::Usage, "unreadable-for-service", text)
             }
         };
-        Err(self.stop(stop, guide))
+        Err(self.with_guide(error, guide))
     }
 
     /// Adds a step for each file that the caller can read and the service cannot.
-    fn add_file_steps(&self, guide: &mut CredentialGuide) -> Result<(), Stop> {
+    fn add_file_steps(&self, guide: &mut CredentialGuide) -> Result<(), ConnectFailure> {
         let context = self.context();
         for (key, path) in self.options.files() {
             let read = privileges::as_caller(|| read_file(path));
-            read.map_err(|error| Stop::unreadable(key, path, &error))?;
+            read.map_err(|error| ConnectFailure::unreadable(&option(key), path, &error))?;
             let is_hidden = self
                 .installation
-                .is_some_and(|it| it.hides(Path::new(path)));
+                .is_some_and(|installation| installation.hides(Path::new(path)));
             if read_file(path).is_ok() && !is_hidden {
                 continue;
             }
-            let (target, source, sudo) = (context.file(key), quoted(path), sudo());
+            let target = context.file(key);
+            let source = quoted(path);
+            let sudo = sudo();
             match service_group()
                 .filter(|_| Path::new(path).parent() == Some(self.folder.as_path()))
             {
@@ -167,9 +165,9 @@ impl<'a> Preparation<'a> {
     }
 
     /// The next command has the name, because the new files are named after it.
-    fn stop(&self, stop: Stop, mut guide: CredentialGuide) -> Stop {
+    fn with_guide(&self, error: ConnectFailure, mut guide: CredentialGuide) -> ConnectFailure {
         guide.keys.insert(0, ("name", self.name.to_owned()));
         let next = self.options.command(&self.address, &guide.keys);
-        stop.steps(guide.steps).next(next)
+        error.steps(guide.steps).next(next)
     }
 }

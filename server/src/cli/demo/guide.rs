@@ -2,11 +2,10 @@
 
 use std::path::PathBuf;
 
+use quorate_clock::TimeSpan;
 use quorate_demo::supervisor::{Leadership, NodeLine, Request};
-use quorate_domain::text::quoted;
 
-use super::setup::{REPLACE_AFTER, zone_of};
-use crate::configuration::TimeSpan;
+use super::setup::{REPLACE_AFTER, request_command, zone_of};
 
 pub struct Guide {
     /// The folder in which the supervisor expects requests.
@@ -15,12 +14,6 @@ pub struct Guide {
 }
 
 impl Guide {
-    /// The shell command that asks the supervisor to stop or start a node.
-    pub fn command(&self, request: Request, member: &str) -> String {
-        let folder = quoted(&self.folder.to_string_lossy());
-        format!("touch {folder}/{}", request.file_name(member))
-    }
-
     pub fn welcome(&self, link: &str, nodes: &[NodeLine], leader: Option<&Leadership>) -> String {
         let lines: Vec<String> = nodes.iter().map(node_line).collect();
         let numbered = (1_u32..).zip(self.suggestions(nodes, leader));
@@ -50,7 +43,7 @@ Ctrl+C ends the demo.
     /// Only what works with these members.
     fn suggestions(&self, nodes: &[NodeLine], leader: Option<&Leadership>) -> Vec<String> {
         let mut all = Vec::new();
-        if let Some(leader) = leader.filter(|it| it.followers.len() >= 2) {
+        if let Some(leader) = leader.filter(|leader| leader.followers.len() >= 2) {
             all.push(self.kill_leader(&leader.node));
             if let Some(voter) = leader
                 .followers
@@ -75,7 +68,7 @@ Ctrl+C ends the demo.
 
     fn kill_leader(&self, leader: &NodeLine) -> String {
         let afterwards = if self.restart_after.duration().is_zero() {
-            let start = self.command(Request::Start, &leader.id);
+            let start = request_command(&self.folder, Request::Start, &leader.id);
             format!("Then start it again:\n  {start}")
         } else {
             format!("The demo restarts it after {}.", self.restart_after)
@@ -91,9 +84,9 @@ Ctrl+C ends the demo.
             "When all nodes run, stop a voter and leave it stopped:\n  {}\n\
              The policy waits {}s, then proposes a repair. Review and start its plan.\n\
              The node then returns as a learner:\n  {}",
-            self.command(Request::Stop, voter),
+            request_command(&self.folder, Request::Stop, voter),
             REPLACE_AFTER.as_secs(),
-            self.command(Request::Start, voter)
+            request_command(&self.folder, Request::Start, voter)
         )
     }
 }

@@ -8,7 +8,8 @@ use quorate_control::{
     ClusterSetup, Control, PollIntervals, Schedule, SnapshotSchedule, StorageSettings,
 };
 use quorate_demo::supervisor::{self, ANY_SPARE, Request};
-use quorate_drivers::Connection;
+use quorate_domain::text::quoted;
+use quorate_drivers::ConnectionSettings;
 use quorate_model::{
     ClusterName, ClusterSelector, HostCommands, KeepRule, Kind, Policy, PolicyMode, Registration,
     Secret, Thresholds,
@@ -16,8 +17,8 @@ use quorate_model::{
 use tokio::time::{sleep, timeout};
 use url::Url;
 
-use super::{CLUSTER, guide::Guide};
-use crate::console::Settings;
+use super::CLUSTER;
+use crate::console::ConsoleSettings;
 
 /// Longer than a killed node stays down by default: only a node that is stopped on request gets a
 /// proposal.
@@ -30,9 +31,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const ZONES: [(&str, &str); 3] = [("zone-a", "147"), ("zone-b", "258"), ("zone-c", "3690")];
 
 pub fn zone_of(node: &str) -> &'static str {
-    let mut zones = ZONES.into_iter();
-    let found = zones.find(|(_, digits)| node.ends_with(|last: char| digits.contains(last)));
+    let found = ZONES
+        .into_iter()
+        .find(|(_, digits)| node.ends_with(|last: char| digits.contains(last)));
     found.map_or("", |(zone, _)| zone)
+}
+
+/// The shell command that asks the supervisor, which watches `folder`, to stop or start a node.
+pub fn request_command(folder: &Path, request: Request, member: &str) -> String {
+    let folder = quoted(&folder.to_string_lossy());
+    format!("touch {folder}/{}", request.file_name(member))
 }
 
 fn zone_patterns() -> BTreeMap<String, String> {
@@ -45,20 +53,20 @@ fn zone_patterns() -> BTreeMap<String, String> {
 }
 
 pub fn configure(
-    settings: &mut Settings,
+    settings: &mut ConsoleSettings,
     cluster: &supervisor::Demo,
-    guide: &Guide,
+    requests: &Path,
 ) -> anyhow::Result<()> {
-    settings.clusters = vec![cluster_setup(cluster, guide)?];
+    settings.clusters = vec![cluster_setup(cluster, requests)?];
     settings.storage = vec![storage(&settings.data_dir.join(STORAGE))?];
     settings.schedules = vec![schedule()?];
     Ok(())
 }
 
-fn cluster_setup(cluster: &supervisor::Demo, guide: &Guide) -> anyhow::Result<ClusterSetup> {
-    let connection = Connection {
+fn cluster_setup(cluster: &supervisor::Demo, requests: &Path) -> anyhow::Result<ClusterSetup> {
+    let connection = ConnectionSettings {
         token: Some(Secret::new(cluster.token())),
-        ..Connection::new(CLUSTER, Kind::Agent, cluster.seeds())
+        ..ConnectionSettings::new(CLUSTER, Kind::Agent, cluster.seeds())
     };
     Ok(ClusterSetup {
         registration: Registration {
@@ -78,14 +86,15 @@ fn cluster_setup(cluster: &supervisor::Demo, guide: &Guide) -> anyhow::Result<Cl
                 ..Policy::new(PolicyMode::Propose)
             }),
             hosts: HostCommands {
-                stop: Some(guide.command(Request::Stop, "{name}")),
-                start: Some(guide.command(Request::Start, "{name}")),
-                join: Some(guide.command(Request::Start, ANY_SPARE)),
+                stop: Some(request_command(requests, Request::Stop, "{name}")),
+                start: Some(request_command(requests, Request::Start, "{name}")),
+                join: Some(request_command(requests, Request::Start, ANY_SPARE)),
                 data_dir: Some(format!("{}/{{name}}", cluster.folder().display())),
                 ..HostCommands::default()
             },
         },
         driver: quorate_drivers::connect(connection)?,
+        seeds: Vec::new(),
         join_allowed: vec!["http://127.0.0.0/8:*".to_owned()],
         polling: PollIntervals::default(),
     })
@@ -112,7 +121,7 @@ fn schedule() -> anyhow::Result<SnapshotSchedule> {
     Ok(SnapshotSchedule {
         name: SCHEDULE.to_owned(),
         selector: ClusterSelector::all(),
-        timing: timing.map_err(|(key, problem)| anyhow!("{key}: {problem}"))?,
+        timing: timing.map_err(|(key, error)| anyhow!("{key}: {error}"))?,
         storage: vec![STORAGE.to_owned()],
         keep: Some(KeepRule {
             last: 6,

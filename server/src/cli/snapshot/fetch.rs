@@ -4,11 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use quorate_control::Clock;
-use quorate_object_storage::{Manifest, Signature, StorageError, StoredSnapshot};
+use quorate_ctl::{Exit, output};
+use quorate_object_storage::{Signature, SnapshotManifest, StorageError, StoredSnapshot};
 
-use super::source::{Source, SourceArgs};
-use crate::cli::{exit::Exit, output};
+use super::source::{SnapshotSource, SourceArgs};
 
 pub(super) const LATEST: &str = "latest";
 /// Manifests that are compared to find the latest snapshot.
@@ -17,7 +16,7 @@ const COMPARED: usize = 100;
 const CLOCK_TOLERANCE_MS: u64 = 3_600_000;
 
 #[derive(Debug, Args)]
-pub struct Fetch {
+pub struct FetchSnapshotArgs {
     /// ID of the snapshot, from `quorate snapshot list`, or `latest`
     #[arg(value_name = "ID|latest")]
     id: String,
@@ -34,7 +33,7 @@ pub struct Fetch {
     source: SourceArgs,
 }
 
-impl Fetch {
+impl FetchSnapshotArgs {
     pub async fn run(self) -> anyhow::Result<Exit> {
         let id = Some(self.id.as_str()).filter(|id| *id != LATEST);
         let mut source = self.source.open(self.cluster.as_deref(), id).await?;
@@ -43,7 +42,7 @@ impl Fetch {
             id => id.to_owned(),
         };
         source.listed.retain(|listed| listed.name.id == id);
-        let mut problem = None;
+        let mut failure = None;
         // If a copy is damaged, another storage may have the snapshot too.
         for (listed, stored) in source.read(&source.listed).await {
             // The reason why a storage failed is of more use than that the server has no copy.
@@ -52,28 +51,29 @@ impl Fetch {
                 continue;
             }
             let fetch = async {
-                let (stored, identity) = (stored?, self.identity.as_deref());
+                let stored = stored?;
+                let identity = self.identity.as_deref();
                 let fetched = listed.fetch(&stored, identity, &self.out);
                 fetched.await.map(|()| stored)
             };
             let context =
                 || output::plain(&format!("cannot fetch {id} from {}", listed.storage_name));
-            if let Some(earlier) = problem.take() {
-                output::print_error(output::plain_lines(&format!("warning: {earlier:#}")));
+            if let Some(earlier) = failure.take() {
+                output::print_error_lines(format!("warning: {earlier:#}"));
             }
             match fetch.await.with_context(context) {
                 Ok(stored) => return Ok(self.report(&stored)),
-                Err(error) => problem = Some(error),
+                Err(error) => failure = Some(error),
             }
         }
-        let problem = problem.map_or(format!("there is no complete snapshot {id}"), |it| {
-            format!("{it:#}")
+        let failure = failure.map_or(format!("there is no complete snapshot {id}"), |error| {
+            format!("{error:#}")
         });
-        bail!("{problem}. `quorate snapshot list` shows the other snapshots")
+        bail!("{failure}. `quorate snapshot list` shows the other snapshots")
     }
 
     fn report(&self, stored: &StoredSnapshot) -> Exit {
-        let Manifest {
+        let SnapshotManifest {
             id,
             cluster,
             at,
@@ -93,21 +93,22 @@ impl Fetch {
         let facts = facts
             .iter()
             .filter_map(|(label, value)| Some(format!(", {label} {}", value.as_ref()?)));
-        let (at, facts) = (at.in_words(), facts.collect::<String>());
-        output::print(output::plain(&format!("{id} of {cluster}, taken {at}")));
-        output::print(output::plain(&format!("  {signature}{facts}")));
+        let at = at.in_words();
+        let facts = facts.collect::<String>();
+        output::print(format!("{id} of {cluster}, taken {at}"));
+        output::print(format!("  {signature}{facts}"));
         if encrypted.is_some() && self.identity.is_none() {
             let file = self.out.display();
             output::print(format!("{file}: encrypted; `age --decrypt` decrypts it"));
             return Exit::Done;
         }
-        super::verify(&self.out, false)
+        super::verify(&self.out, super::PrintAs::Text)
     }
 }
 
 /// The ID of the latest snapshot that passes the check of its signature. Warns of newer ones that do not, and
 /// returns their number too.
-pub(super) async fn latest(source: &Source) -> anyhow::Result<(String, u64)> {
+pub(super) async fn latest(source: &SnapshotSource) -> anyhow::Result<(String, u64)> {
     if !source.is_complete {
         bail!(
             "a storage that cannot be listed may have a later snapshot; choose another one with --storage"
@@ -120,12 +121,15 @@ pub(super) async fn latest(source: &Source) -> anyhow::Result<(String, u64)> {
     if clusters.any(|other| other != cluster) {
         bail!("the storage has snapshots of several clusters; choose one with --cluster");
     }
-    let now = Clock::new().now().plus_ms(CLOCK_TOLERANCE_MS);
-    let (mut good, mut skipped) = (Vec::<Manifest>::new(), 0_u64);
+    let now = quorate_clock::now().plus_ms(CLOCK_TOLERANCE_MS);
+    let mut good = Vec::<SnapshotManifest>::new();
+    let mut skipped = 0_u64;
     for chunk in source.listed.chunks(COMPARED) {
         for (_, stored) in source.read(chunk).await {
             match stored {
-                Ok(it) if it.signature != Signature::UnknownKey => good.push(it.manifest),
+                Ok(stored) if stored.signature != Signature::UnknownKey => {
+                    good.push(stored.manifest)
+                }
                 _ => skipped += u64::from(good.is_empty()),
             }
         }
@@ -134,25 +138,25 @@ pub(super) async fn latest(source: &Source) -> anyhow::Result<(String, u64)> {
             break;
         }
     }
-    let latest = good.iter().max_by_key(|it| it.origin.sequence).context(
+    let latest = good.iter().max_by_key(|manifest| manifest.origin.sequence).context(
         "no snapshot is complete and signed by a trusted key. If another installation took them, give its \
          public key with --key",
     )?;
     let earlier = good
         .iter()
-        .filter(|it| it.origin.history != latest.origin.history);
+        .filter(|manifest| manifest.origin.history != latest.origin.history);
     if skipped > 0 {
         output::print_error(format!(
             "warning: skipped newer snapshots that are damaged or not signed by a trusted key: {skipped}. \
              `quorate snapshot list` shows them"
         ));
     }
-    if let Some(earlier) = earlier.max_by_key(|it| it.origin.sequence) {
-        output::print_error(output::plain(&format!(
+    if let Some(earlier) = earlier.max_by_key(|manifest| manifest.origin.sequence) {
+        output::print_error(format!(
             "warning: the cluster was restored or rebuilt. The last snapshot before that is {}, taken {}",
             earlier.id,
             earlier.at.in_words()
-        )));
+        ));
     }
     Ok((latest.id.clone(), skipped))
 }

@@ -3,19 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
+use quorate_api::{
+    client::{ApiClient, Received},
+    endpoints::ListRestoreTests,
+};
+use quorate_ctl::{Exit, ServerArgs, output};
 use quorate_domain::text::size;
+use quorate_model::RestoreTest;
 use quorate_object_storage::{Signature, StorageError, StoredSnapshot};
 use serde_json::{Value, json};
 
 use super::source::{Listed, SourceArgs};
-use crate::cli::{
-    ctl::{Client, ServerArgs},
-    exit::Exit,
-    output,
-};
 
 #[derive(Debug, Args)]
-pub struct List {
+pub struct ListSnapshotsArgs {
     /// Only the snapshots of this cluster
     cluster: Option<String>,
     /// How many to show
@@ -31,10 +32,10 @@ pub struct List {
 }
 
 /// The newest restore test of each snapshot, by its ID.
-type Tests = BTreeMap<String, Value>;
-type Read<'a> = (&'a Listed, Result<StoredSnapshot, StorageError>);
+type Tests = BTreeMap<String, Received<RestoreTest>>;
+type ReadSnapshot<'a> = (&'a Listed, Result<StoredSnapshot, StorageError>);
 
-impl List {
+impl ListSnapshotsArgs {
     pub async fn run(self) -> anyhow::Result<Exit> {
         let mut source = self.source.open(self.cluster.as_deref(), None).await?;
         source.prefer_storages();
@@ -45,7 +46,10 @@ impl List {
             None => Tests::new(),
         };
         if self.json {
-            let items: Vec<Value> = read.iter().map(|it| item(it, &tests)).collect();
+            let items: Vec<Value> = read
+                .iter()
+                .map(|(listed, read)| item(listed, read, &tests))
+                .collect();
             output::json(&json!({ "items": items, "total": all.len() }));
         } else if all.is_empty() && source.is_complete {
             output::print("The storage has no such snapshots.");
@@ -64,41 +68,40 @@ impl List {
 }
 
 /// Only the server has the results. The list is of use without them.
-async fn restore_tests(client: &Client, read: &[Read<'_>]) -> Tests {
+async fn restore_tests(client: &ApiClient, read: &[ReadSnapshot<'_>]) -> Tests {
     let clusters = read.iter().map(|(listed, _)| listed.name.cluster.as_str());
     let mut tests = Tests::new();
     for cluster in clusters.collect::<BTreeSet<_>>() {
-        let list = client
-            .get(&["clusters", cluster, "restore-tests"], &[])
-            .await;
-        let Ok(list) = list else {
-            output::print_error(output::plain(&format!(
+        let name = cluster.to_owned();
+        let Ok(list) = client.get(&ListRestoreTests { name }).await else {
+            output::print_error(format!(
                 "warning: cannot get the restore tests of {cluster} from the server"
-            )));
+            ));
             continue;
         };
-        for test in list["items"].as_array().into_iter().flatten().rev() {
-            let id = test["snapshot"].as_str().unwrap_or_default();
-            tests.insert(id.to_owned(), test.clone());
+        for test in list.into_items() {
+            if let Some(id) = test.snapshot.clone() {
+                tests.entry(id).or_insert(test);
+            }
         }
     }
     tests
 }
 
-fn item((listed, read): &Read<'_>, tests: &Tests) -> Value {
+fn item(listed: &Listed, read: &Result<StoredSnapshot, StorageError>, tests: &Tests) -> Value {
     let stored = read.as_ref().ok();
     json!({
         "id": listed.name.id,
         "cluster": listed.name.cluster,
         "storage": listed.storage_name,
-        "signature": stored.map(|it| it.signature),
-        "manifest": stored.map(|it| &it.manifest),
-        "last_restore_test": tests.get(&listed.name.id),
+        "signature": stored.map(|stored| stored.signature),
+        "manifest": stored.map(|stored| &stored.manifest),
+        "last_restore_test": tests.get(&listed.name.id).map(|test| &test.json),
         "error": read.as_ref().err().map(ToString::to_string),
     })
 }
 
-fn print_table(read: &[Read<'_>], tests: &Tests) {
+fn print_table(read: &[ReadSnapshot<'_>], tests: &Tests) {
     let heading = [
         "TAKEN",
         "CLUSTER",
@@ -113,32 +116,40 @@ fn print_table(read: &[Read<'_>], tests: &Tests) {
     ];
     let mut rows = Vec::new();
     for (listed, read) in read {
-        let manifest = read.as_ref().ok().map(|it| &it.manifest);
-        let signature = match read.as_ref().map(|it| it.signature) {
+        let manifest = read.as_ref().ok().map(|stored| &stored.manifest);
+        let signature = match read.as_ref().map(|stored| stored.signature) {
             Ok(Signature::Valid) => "valid",
             Ok(Signature::UnknownKey) => "UNKNOWN KEY",
             Ok(Signature::Unchecked) => "unchecked",
             Err(StorageError::Changed(_) | StorageError::NotFound(_)) => "DAMAGED",
             Err(_) => "UNREADABLE",
         };
-        let test = tests.get(&listed.name.id);
-        let test = test.and_then(|it| {
-            if it["passed"] == true {
-                it["level"].as_str()
+        let test = tests.get(&listed.name.id).map(|test| {
+            if test.passed {
+                output::cell(&test.level)
             } else {
-                Some("FAILED")
+                "FAILED".to_owned()
             }
         });
         let cells = [
-            manifest.map(|it| it.at.to_string()),
+            manifest.map(|manifest| manifest.at.to_string()),
             Some(listed.name.cluster.clone()),
-            manifest.map(|it| size(it.content.bytes)),
-            manifest.and_then(|it| it.index).map(|it| it.to_string()),
-            manifest.and_then(|it| it.origin.cluster_id.clone()),
+            manifest.map(|manifest| size(manifest.content.bytes)),
+            manifest
+                .and_then(|manifest| manifest.index)
+                .map(|index| index.to_string()),
+            manifest.and_then(|manifest| manifest.origin.cluster_id.clone()),
             // The end of an ID is its random part.
-            manifest.and_then(|it| it.origin.history.rsplit('-').next().map(str::to_owned)),
+            manifest.and_then(|manifest| {
+                manifest
+                    .origin
+                    .history
+                    .rsplit('-')
+                    .next()
+                    .map(str::to_owned)
+            }),
             Some(signature.to_owned()),
-            test.map(str::to_owned),
+            test,
             Some(listed.storage_name.clone()),
             Some(listed.name.id.clone()),
         ];
@@ -148,10 +159,9 @@ fn print_table(read: &[Read<'_>], tests: &Tests) {
     output::table_of(heading, rows);
     for (listed, read) in read {
         if let Err(error) = read {
-            let (id, storage) = (&listed.name.id, &listed.storage_name);
-            output::print_error(output::plain(&format!(
-                "warning: {id} in {storage}: {error}"
-            )));
+            let id = &listed.name.id;
+            let storage = &listed.storage_name;
+            output::print_error(format!("warning: {id} in {storage}: {error}"));
         }
     }
 }

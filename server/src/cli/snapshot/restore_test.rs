@@ -10,26 +10,23 @@ use std::{
 
 use anyhow::Context as _;
 use clap::Args;
-use quorate_control::Clock;
-use quorate_drivers::{
-    restore_test,
-    restore_test::{RestoreError, RestoreSetup, Sandbox, SealKeys},
-};
+use quorate_api::{RestoreTestReport, client::ClientError, endpoints::ReportRestoreTest};
+use quorate_ctl::{CtlError, Exit, ServerArgs, output, signals};
 use quorate_model::{RestoreFailure, RestoreTest, Secret};
-use quorate_object_storage::{Manifest, StorageError};
+use quorate_object_storage::{SnapshotManifest, StorageError};
+use quorate_restore_test::{RestoreError, RestoreSetup, Sandbox, SealKeys};
 use serde_json::json;
 
 use super::{
     fetch::{LATEST, latest},
-    source::{Source, SourceArgs},
+    source::{SnapshotSource, SourceArgs},
 };
-use crate::cli::{ctl::ServerArgs, exit::Exit, output, signals};
 
 /// The most characters that the server accepts.
 const MAX_TEXT: usize = 2_000;
 
 #[derive(Debug, Args)]
-pub struct Test {
+pub struct TestSnapshotArgs {
     /// ID of the snapshot, from `quorate snapshot list`, or `latest`
     #[arg(value_name = "ID|latest")]
     id: String,
@@ -57,32 +54,30 @@ pub struct Test {
     server: ServerArgs,
 }
 
-impl Test {
+impl TestSnapshotArgs {
     pub async fn run(self) -> anyhow::Result<Exit> {
         let client = self.server.optional_client()?;
-        let result = self.result().await?;
-        let mut body = json!(result);
-        if let Some(fields) = body.as_object_mut() {
-            let seconds = std::time::Duration::from_millis(result.duration_ms).as_secs_f64();
-            fields.insert("seconds".to_owned(), json!(seconds));
+        let report = RestoreTestReport::from(self.result().await?);
+        if self.json {
+            output::json(&json!(report));
+        } else if report.passed {
+            output::print(format!("passed: {}", report.text));
+        } else {
+            output::print(format!("failed: {}", report.text));
         }
-        let text = output::plain_lines(&result.text);
-        match (self.json, result.passed) {
-            (true, _) => output::json(&body),
-            (false, true) => output::print(format!("passed: {text}")),
-            (false, false) => output::print(format!("failed: {text}")),
-        }
-        let path = ["clusters", self.cluster.as_str(), "restore-tests"];
+        let endpoint = ReportRestoreTest { name: self.cluster };
         match client {
             None => progress("The result was not reported, because QUORATE_TOKEN is not set"),
-            Some(client) => {
-                if let Err(failure) = client.post(&path, &body, None).await {
-                    failure.print();
+            Some(client) => match client.post(&endpoint, &report).await {
+                // The server has the result, and its response is not needed.
+                Ok(_) | Err(ClientError::Unreadable(_)) => {}
+                Err(error) => {
+                    CtlError::from(error).print();
                     anyhow::bail!("cannot report the result to the server");
                 }
-            }
+            },
         }
-        Ok(if result.passed {
+        Ok(if report.passed {
             Exit::Done
         } else {
             Exit::Failed
@@ -92,7 +87,8 @@ impl Test {
     /// Leaves no process and no decrypted file, also after SIGINT or SIGTERM.
     async fn result(&self) -> anyhow::Result<RestoreTest> {
         let keys = self.seal_keys()?;
-        let (began, stop) = (Instant::now(), signals::stop()?);
+        let began = Instant::now();
+        let stop = signals::stop()?;
         let folder = tempfile::Builder::new()
             .prefix("quorate-")
             .permissions(fs::Permissions::from_mode(0o700))
@@ -104,7 +100,7 @@ impl Test {
             cluster: self.cluster.as_str().into(),
             snapshot: None,
             snapshot_at: None,
-            at: Clock::new().now(),
+            at: quorate_clock::now(),
             passed: false,
             level: None,
             failure: None,
@@ -125,7 +121,7 @@ impl Test {
         result.failure = outcome.as_ref().err().map(|error| error.failure);
         let text = outcome.unwrap_or_else(|error| error.text);
         result.text = output::plain(&text).chars().take(MAX_TEXT).collect();
-        result.at = Clock::new().now();
+        result.at = quorate_clock::now();
         result.duration_ms = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         Ok(result)
     }
@@ -148,7 +144,7 @@ impl Test {
             keys,
             progress,
         };
-        restore_test::run(sandbox, &setup, result).await
+        quorate_restore_test::run(sandbox, &setup, result).await
     }
 
     fn seal_keys(&self) -> anyhow::Result<Option<SealKeys>> {
@@ -168,7 +164,7 @@ impl Test {
 
     /// The copies of the snapshot. Neither an older snapshot nor the server's own file may hide that the latest
     /// one in a storage is damaged.
-    async fn find(&self) -> anyhow::Result<Source> {
+    async fn find(&self) -> anyhow::Result<SnapshotSource> {
         let is_latest = self.id == LATEST;
         let cluster = is_latest.then_some(self.cluster.as_str());
         let mut source = self.source.open(cluster, None).await?;
@@ -188,21 +184,24 @@ impl Test {
     /// Writes the first copy to `file`, decrypted.
     async fn fetch(
         &self,
-        source: &Source,
+        source: &SnapshotSource,
         file: &Path,
         result: &mut RestoreTest,
-    ) -> Result<Manifest, RestoreError> {
+    ) -> Result<SnapshotManifest, RestoreError> {
         let first = source.listed.get(..1).unwrap_or_default();
         let Some((listed, stored)) = source.read(first).await.pop() else {
             let text = "There is no such snapshot, or its storage is not available. `quorate snapshot list` shows \
                         the snapshots.";
             return Err(RestoreError::new(RestoreFailure::NotFetched, text));
         };
-        let (id, storage) = (&listed.name.id, &listed.storage_name);
+        let id = &listed.name.id;
+        let storage = &listed.storage_name;
         progress(&format!("Fetching {id} from {storage}"));
         // `stored` is an error if the files were moved here from the folder of another cluster.
         let claimed = listed.storage.manifest(&listed.name, &[]).await;
-        let cluster = claimed.map_or(listed.name.cluster.clone(), |it| it.manifest.cluster);
+        let cluster = claimed.map_or(listed.name.cluster.clone(), |stored| {
+            stored.manifest.cluster
+        });
         if cluster != self.cluster {
             let text = format!(
                 "The snapshot {id} is of the cluster {cluster}, not of {}.",
@@ -233,5 +232,5 @@ impl Test {
 }
 
 fn progress(step: &str) {
-    output::print_error(output::plain(&format!("quorate: {step}")));
+    output::print_error(format!("quorate: {step}"));
 }

@@ -12,13 +12,14 @@ use clap::Args;
 use futures::StreamExt as _;
 use quorate_audit_verify::note::VerifierKey;
 use quorate_control::{SNAPSHOT_DIRECTORY, installation_keys};
+use quorate_ctl::output;
 use quorate_model::RestorableSnapshot;
 use quorate_object_storage::{
     Signature, SnapshotName, Storage, StorageError, StorageSettings, StoredSnapshot,
 };
 
 use crate::{
-    cli::{INSTALLED_CONFIGURATION, audit::public_keys, output, privileges},
+    cli::{INSTALLED_CONFIGURATION, audit::public_keys, errors, privileges},
     configuration::Configuration,
 };
 
@@ -67,7 +68,7 @@ impl Listed {
 }
 
 /// What the storages have.
-pub struct Source {
+pub struct SnapshotSource {
     /// Newest first. A copy in the data directory follows those in storages.
     pub listed: Vec<Listed>,
     /// Whether each storage could be listed.
@@ -78,11 +79,19 @@ pub struct Source {
 impl SourceArgs {
     /// A storage that is not available is reported, and does not hide the others. With a cluster and an `id`,
     /// nothing is listed: one object with an invalid name fails a whole listing.
-    pub async fn open(&self, cluster: Option<&str>, id: Option<&str>) -> anyhow::Result<Source> {
+    pub async fn open(
+        &self,
+        cluster: Option<&str>,
+        id: Option<&str>,
+    ) -> anyhow::Result<SnapshotSource> {
         let configuration = Configuration::read(&self.config)?;
         let mut storages = configuration.storage;
-        storages.retain(|it| self.storage.as_ref().is_none_or(|only| it.name == *only));
-        let connect = |it: &StorageSettings| (it.name.clone(), it.connect());
+        storages.retain(|storage| {
+            self.storage
+                .as_ref()
+                .is_none_or(|only| storage.name == *only)
+        });
+        let connect = |storage: &StorageSettings| (storage.name.clone(), storage.connect());
         let mut storages: Vec<_> = storages.iter().map(connect).collect();
         let folder = configuration.data_dir.join(SNAPSHOT_DIRECTORY);
         if self.storage.is_none() && folder.is_dir() {
@@ -97,7 +106,7 @@ impl SourceArgs {
                 None => ", and its data directory has no snapshots that you can read",
             }
         );
-        let mut source = Source {
+        let mut source = SnapshotSource {
             listed: Vec::new(),
             is_complete: true,
             keys: self.keys(&configuration.data_dir)?,
@@ -129,12 +138,14 @@ impl SourceArgs {
                     }))
                 }
                 Err(error) => {
-                    output::failed(&error);
+                    errors::failed(&error);
                     source.is_complete = false;
                 }
             }
         }
-        source.listed.sort_by_key(|it| Reverse(it.name.clone()));
+        source
+            .listed
+            .sort_by_key(|listed| Reverse(listed.name.clone()));
         Ok(source)
     }
 
@@ -156,12 +167,14 @@ impl SourceArgs {
     }
 }
 
-impl Source {
+impl SnapshotSource {
     /// Keeps a copy in the data directory only if no storage has the snapshot.
     pub fn prefer_storages(&mut self) {
         let mut seen = BTreeSet::new();
         let listed = &mut self.listed;
-        listed.retain(|it| seen.insert(it.name.clone()) || !it.storage.is_data_directory());
+        listed.retain(|listed| {
+            seen.insert(listed.name.clone()) || !listed.storage.is_data_directory()
+        });
     }
 
     /// Reads and checks the manifests of these snapshots.
@@ -169,7 +182,12 @@ impl Source {
         &self,
         listed: &'a [Listed],
     ) -> Vec<(&'a Listed, Result<StoredSnapshot, StorageError>)> {
-        let read = async |it: &'a Listed| (it, it.storage.snapshot(&it.name, &self.keys).await);
+        let read = async |listed: &'a Listed| {
+            (
+                listed,
+                listed.storage.snapshot(&listed.name, &self.keys).await,
+            )
+        };
         let reads = futures::stream::iter(listed).map(read);
         reads.buffered(PARALLEL_READS).collect().await
     }
@@ -183,7 +201,7 @@ pub async fn restorable(
     let source = source.open(Some(cluster), None).await?;
     let read = source.read(&source.listed).await.into_iter();
     let stored = read.filter_map(|(_, stored)| stored.ok());
-    let trusted = stored.filter(|it| it.signature != Signature::UnknownKey);
+    let trusted = stored.filter(|stored| stored.signature != Signature::UnknownKey);
     let mut found: Vec<RestorableSnapshot> = trusted
         .map(|StoredSnapshot { manifest, .. }| RestorableSnapshot {
             id: manifest.id,
@@ -196,6 +214,6 @@ pub async fn restorable(
         })
         .collect();
     found.dedup_by(|one, other| one.id == other.id);
-    found.sort_by_key(|it| Reverse(it.origin.sequence));
+    found.sort_by_key(|snapshot| Reverse(snapshot.origin.sequence));
     Ok(found)
 }

@@ -1,0 +1,142 @@
+//! `quorate ctl recover` and `quorate ctl upload-snapshot`.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use futures::TryStreamExt as _;
+use quorate_api::{
+    GoalName, OneGroupQuery, SubmitPlanRequest,
+    client::ApiClient,
+    endpoints::{GetRecoveryOptions, GetSnapshot, UploadSnapshot},
+};
+use quorate_model::Goal;
+use reqwest::Body;
+use tokio_util::io::ReaderStream;
+
+use super::{
+    display::{print_recovery_options, print_runbook, step_text},
+    preview, submit, unknown,
+};
+use crate::{
+    change::{self, ChangeArgs, ImmediateArgs},
+    error::CtlError,
+    exit::Exit,
+    output,
+    preview::{Outline, ask},
+};
+
+// Shared with `quorate recover`. No doc comment, because clap would show it as the help of both.
+#[derive(Debug, Args)]
+pub struct RecoveryArgs {
+    /// Name of the cluster
+    pub cluster: String,
+    /// Name or ID of the surviving member. Default: the best source
+    #[arg(long, value_name = "MEMBER", conflicts_with = "from_snapshot")]
+    from: Option<String>,
+    /// ID of a snapshot, or `latest`
+    #[arg(long, value_name = "ID|latest")]
+    from_snapshot: Option<String>,
+    /// Address of a new machine for the snapshot (repeatable), or the new Raft address of the survivor
+    #[arg(long, value_name = "ADDRESS", num_args = 1..)]
+    with: Vec<String>,
+}
+
+impl RecoveryArgs {
+    pub fn goal(&self) -> Goal {
+        Goal::Recover {
+            from: self.from.clone(),
+            from_snapshot: self.from_snapshot.clone(),
+            with: self.with.clone(),
+        }
+    }
+
+    pub(crate) async fn execute(
+        self,
+        client: &ApiClient,
+        args: &ChangeArgs,
+    ) -> Result<Exit, CtlError> {
+        let cluster = self.cluster;
+        if !args.read.json && self.from.is_none() && self.from_snapshot.is_none() {
+            let endpoint = GetRecoveryOptions {
+                name: cluster.clone(),
+            };
+            let query = OneGroupQuery {
+                group: args.group.clone(),
+            };
+            print_recovery_options(&client.get_with(&endpoint, &query).await?.value);
+        }
+        let goal = SubmitPlanRequest {
+            from: self.from,
+            from_snapshot: self.from_snapshot,
+            with: Some(self.with),
+            ..SubmitPlanRequest::new(GoalName::Recover)
+        };
+        let preview = preview(client, cluster.clone(), &goal, args).await?;
+        let outline = Outline::of_plan(&preview, step_text);
+        args.print_preview(&preview, &outline, print_runbook);
+        unknown::warn(&preview);
+        // The preview for a healthy cluster contains a refusal, and is its runbook.
+        if args.dry_run {
+            return Ok(Exit::Done);
+        }
+        if outline.is_refused() {
+            output::print_error(
+                "quorate: refused by a check; nothing was changed. With --dry-run, this command prints the runbook and succeeds",
+            );
+            return Ok(Exit::Refused);
+        }
+        let question = format!("A recovery can lose data. To start it, type {cluster}:");
+        if !args.yes && ask(&question)? != cluster {
+            output::print_error("quorate: that is not the cluster's name; nothing was changed");
+            return Ok(Exit::Failed);
+        }
+        submit(client, goal, &preview, args, None).await
+    }
+}
+
+#[derive(Debug, Args)]
+pub struct UploadArgs {
+    /// ID of the snapshot
+    id: String,
+    /// The decrypted snapshot, from `quorate snapshot fetch`
+    file: PathBuf,
+    /// Only check that the snapshot and the file exist
+    #[arg(long)]
+    dry_run: bool,
+    /// Has no effect: the audit log has the reason of the recovery
+    #[arg(long = "reason", value_name = "TEXT")]
+    _reason: Option<String>,
+    #[command(flatten)]
+    _immediate: ImmediateArgs,
+}
+
+impl UploadArgs {
+    pub async fn execute(self, client: &ApiClient) -> Result<Exit, CtlError> {
+        let unreadable = |error: std::io::Error| {
+            let text = format!("cannot read {}: {error}", self.file.display());
+            CtlError::Ended(Exit::Failed, text)
+        };
+        let file = tokio::fs::File::open(&self.file)
+            .await
+            .map_err(unreadable)?;
+        let metadata = file.metadata().await.map_err(unreadable)?;
+        if self.dry_run {
+            client.get(&GetSnapshot { id: self.id }).await?;
+            return Ok(change::unchanged());
+        }
+        // A pipe has no length.
+        let length = metadata.is_file().then_some(metadata.len());
+        let bar = output::progress::transfer("Uploading", length);
+        let counter = bar.clone();
+        let content = ReaderStream::new(file)
+            .inspect_ok(move |part| counter.inc(u64::try_from(part.len()).unwrap_or_default()));
+        let endpoint = UploadSnapshot { id: self.id };
+        let sent = client
+            .upload(&endpoint, Body::wrap_stream(content), length)
+            .await;
+        bar.finish_and_clear();
+        sent?;
+        output::print(format!("Uploaded snapshot {}.", endpoint.id));
+        Ok(Exit::Done)
+    }
+}

@@ -1,0 +1,58 @@
+//! Prints the errors of the commands that use a configuration or a data directory.
+
+use quorate_control::ControlError;
+use quorate_ctl::{
+    Exit,
+    output::{print_error, print_failure},
+};
+use quorate_domain::text::CHECK_DATABASE;
+use rustix::process::getuid;
+
+use crate::configuration::ConfigurationError;
+
+/// Prints the error of a command with its whole chain of causes.
+pub fn failed(error: &anyhow::Error) -> Exit {
+    if let Some(error) = error.downcast_ref::<ConfigurationError>() {
+        return misconfigured(error);
+    }
+    // The errors of sqlx quote their own cause.
+    let mut causes: Vec<String> = error.chain().map(ToString::to_string).collect();
+    causes.dedup_by(|cause, before| before.ends_with(cause.as_str()));
+    print_failure(&causes.join(": "));
+    match error.downcast_ref::<ControlError>() {
+        Some(ControlError::Invalid { hint, .. }) => {
+            print_error(format!("quorate: {hint}"));
+        }
+        Some(ControlError::Store { .. }) => print_error(format!("quorate: {CHECK_DATABASE}")),
+        _ => {}
+    }
+    Exit::Failed
+}
+
+/// Prints all messages of an invalid configuration.
+pub fn misconfigured(error: &ConfigurationError) -> Exit {
+    for message in &error.messages {
+        print_failure(message);
+    }
+    if let Some(hint) = hint(error) {
+        print_error(format!("quorate: {hint}"));
+    }
+    Exit::Usage
+}
+
+fn hint(error: &ConfigurationError) -> Option<&'static str> {
+    let all = |part: &str| error.messages.iter().all(|message| message.contains(part));
+    if error.is_not_yet() {
+        None
+    } else if !all("cannot read") {
+        Some("`quorate serve --print-config` lists all keys with descriptions")
+    } else if !all("Permission denied") {
+        None
+    } else if getuid().is_root() {
+        Some("let the service read the file: chgrp quorate FILE && chmod 640 FILE")
+    } else {
+        Some(
+            "run this command with sudo. The service itself needs access to the file, too: sudo chgrp quorate FILE && sudo chmod 640 FILE",
+        )
+    }
+}
