@@ -12,7 +12,7 @@ use crate::{
     components::{DialogTarget, layout::Layout},
     initial_data::InitialData,
     live::Live,
-    pages::{Page, not_found::NotFoundPage},
+    pages::{RoutedPage, not_found::NotFoundPage},
     session::{Proxied, SignOn},
     theme::Theme,
 };
@@ -43,20 +43,20 @@ fn pages() -> impl IntoView {
             .fallback(|| view! { <NotFoundPage/> })
             .children(ToChildren::to_children(|| {
                 StaticVec::from(vec![
-                    route(StaticSegment(""), Page::Fleet),
-                    route(one_of("clusters", "name"), Page::Cluster),
-                    route(of_cluster(), Page::Groups),
-                    route((of_cluster(), ParamSegment("group")), Page::Cluster),
-                    route(StaticSegment("issues"), Page::Issues),
-                    route(StaticSegment("snapshots"), Page::Snapshots),
-                    route(StaticSegment("changes"), Page::Changes),
-                    route(one_of("changes", "id"), Page::Change),
-                    route(one_of("plans", "id"), Page::Plan),
-                    route(StaticSegment("activity"), Page::Activity),
-                    route(StaticSegment("audit"), Page::Audit),
-                    route(one_of("audit", "seq"), Page::AuditEntry),
-                    route(StaticSegment("access"), Page::Access),
-                    route(StaticSegment("sign-in"), Page::SignIn),
+                    route(StaticSegment(""), RoutedPage::Fleet),
+                    route(one_of("clusters", "name"), RoutedPage::Cluster),
+                    route(of_cluster(), RoutedPage::Groups),
+                    route((of_cluster(), ParamSegment("group")), RoutedPage::Cluster),
+                    route(StaticSegment("issues"), RoutedPage::Issues),
+                    route(StaticSegment("snapshots"), RoutedPage::Snapshots),
+                    route(StaticSegment("changes"), RoutedPage::Changes),
+                    route(one_of("changes", "id"), RoutedPage::Change),
+                    route(one_of("plans", "id"), RoutedPage::Plan),
+                    route(StaticSegment("activity"), RoutedPage::Activity),
+                    route(StaticSegment("audit"), RoutedPage::Audit),
+                    route(one_of("audit", "seq"), RoutedPage::AuditEntry),
+                    route(StaticSegment("access"), RoutedPage::Access),
+                    route(StaticSegment("sign-in"), RoutedPage::SignIn),
                 ])
             }))
             .build(),
@@ -79,7 +79,7 @@ fn of_cluster() -> (
     (all, parameter, StaticSegment("groups"))
 }
 
-fn route<Path>(path: Path, page: Page) -> AnyNestedRoute
+fn route<Path>(path: Path, page: RoutedPage) -> AnyNestedRoute
 where
     Path: PossibleRouteMatch + std::fmt::Debug + Clone + Send + 'static,
 {

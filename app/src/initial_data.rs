@@ -132,8 +132,9 @@ mod render {
     }
 
     fn theme(headers: &HeaderMap) -> Theme {
-        let cookies = headers.get_all(header::COOKIE).iter();
-        cookies
+        headers
+            .get_all(header::COOKIE)
+            .iter()
             .filter_map(|value| value.to_str().ok())
             .map(Theme::from_cookies)
             .find(|theme| *theme != Theme::System)

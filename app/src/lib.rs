@@ -22,6 +22,7 @@ pub mod initial_data;
 pub mod lazy_part;
 pub mod live;
 pub mod pages;
+pub mod palette_entry;
 mod reactive;
 #[cfg(all(test, feature = "ssr"))]
 mod rendered;

@@ -1,7 +1,9 @@
 //! The live content of a page: rendered by the server first, then patched through an event stream.
 
 use leptos::prelude::*;
-use quorate_model::{ActivityItem, ClusterSummary, ClusterView, Issue, Problem, Timestamp};
+use quorate_model::{
+    ActivityItem, ClusterSummary, ClusterView, Issue, Plan, PlanStep, Problem, Timestamp,
+};
 use serde::{
     Deserialize, Serialize,
     de::{DeserializeOwned, Error as _},
@@ -12,11 +14,9 @@ use crate::{base::segment, reactive::memo, title};
 
 #[cfg(feature = "ssr")]
 mod content;
-mod shown_plan;
 
 #[cfg(feature = "ssr")]
 pub use content::{initial_state, page_state, split_group_name};
-pub use shown_plan::ShownPlan;
 
 /// All live data of a page. Lists that a page does not show are empty.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -43,7 +43,7 @@ pub struct PageState {
 #[must_use]
 pub fn parsed<T: DeserializeOwned>(list: &[Value]) -> Vec<T> {
     list.iter()
-        .filter_map(|it| T::deserialize(it).ok())
+        .filter_map(|element| T::deserialize(element).ok())
         .collect()
 }
 
@@ -95,8 +95,7 @@ impl PageState {
     /// The change with this ID, or the fields of it that `T` has.
     #[must_use]
     pub fn change<T: DeserializeOwned>(&self, id: &str) -> Option<T> {
-        let mut changes = self.changes.iter();
-        T::deserialize(changes.find(|it| it["id"] == id)?).ok()
+        T::deserialize(self.changes.iter().find(|change| change["id"] == id)?).ok()
     }
 
     /// After a client-side navigation, the clusters arrive a moment later.
@@ -188,7 +187,7 @@ impl Topic {
 
 /// The connection between the page and the server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Connection {
+pub enum StreamState {
     /// Scripts are not running (yet): the page is as old as its rendering.
     #[default]
     Still,
@@ -209,7 +208,7 @@ pub struct Live {
     pub state: RwSignal<PageState>,
     /// Why the page's own part of `state` is missing.
     pub problem: RwSignal<Option<Problem>>,
-    pub connection: RwSignal<Connection>,
+    pub connection: RwSignal<StreamState>,
     /// Milliseconds since the server's last sign of life; 0 while the page is live. Add it to every
     /// age in `state` to get the current age.
     pub silence_ms: RwSignal<u64>,
@@ -223,7 +222,7 @@ impl Live {
         Self {
             state: RwSignal::new(state),
             problem: RwSignal::new(problem),
-            connection: RwSignal::new(Connection::Still),
+            connection: RwSignal::new(StreamState::Still),
             silence_ms: RwSignal::new(0),
             now: RwSignal::new(now),
         }
@@ -237,19 +236,85 @@ pub fn use_live() -> Live {
         .unwrap_or_else(|| Live::new(PageState::default(), None, Timestamp::default()))
 }
 
-/// The notice for an active emergency session, or for one that has ended.
-pub fn emergency_notice(open: bool) -> Memo<Option<String>> {
+/// The notice for an active emergency session.
+pub fn open_emergency_notice() -> Memo<Option<String>> {
+    emergency_notice(|emergency| emergency.open)
+}
+
+/// The notice for an emergency session that has ended.
+pub fn ended_emergency_notice() -> Memo<Option<String>> {
+    emergency_notice(|emergency| !emergency.open)
+}
+
+fn emergency_notice(is_shown: fn(&EmergencyStatus) -> bool) -> Memo<Option<String>> {
     let state = use_live().state;
     memo(move || {
         state.with(|state| {
-            let emergency = state
-                .navigation
-                .emergency
-                .as_ref()
-                .filter(|it| it.open == open);
-            emergency.map(|it| it.text.clone())
+            let emergency = state.navigation.emergency.as_ref()?;
+            is_shown(emergency).then(|| emergency.text.clone())
         })
     })
+}
+
+/// The most steps on a page.
+const MOST_STEPS: usize = 100;
+/// How many of them come before the current one, if some are left out.
+const EARLIER_STEPS: usize = 5;
+
+/// A plan as pages receive it: a plan for many groups has thousands of steps, and a page gets only
+/// those around the current one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShownPlan {
+    /// With the steps from `first_step` on, and without its membership.
+    pub plan: Plan,
+    /// A position in the whole plan, from 0.
+    pub first_step: usize,
+    pub step_count: usize,
+    /// The user has the permissions for all its steps.
+    pub can_control: bool,
+}
+
+impl ShownPlan {
+    #[must_use]
+    pub fn new(plan: Plan, can_control: bool) -> Self {
+        Self::with_steps(plan, can_control, EARLIER_STEPS, MOST_STEPS)
+    }
+
+    /// For a list: only the current step.
+    #[must_use]
+    pub fn row(plan: Plan) -> Self {
+        Self::with_steps(plan, false, 0, 1)
+    }
+
+    /// For a runbook: all steps.
+    #[must_use]
+    pub fn whole(plan: Plan, can_control: bool) -> Self {
+        Self::with_steps(plan, can_control, 0, usize::MAX)
+    }
+
+    fn with_steps(mut plan: Plan, can_control: bool, earlier: usize, most: usize) -> Self {
+        let step_count = plan.steps.len();
+        let current = plan.current().map_or(step_count, |(at, _)| at);
+        let first_step = current
+            .saturating_sub(earlier)
+            .min(step_count.saturating_sub(most));
+        plan.steps.drain(..first_step);
+        plan.steps.truncate(most);
+        plan.membership.clear();
+        Self {
+            plan,
+            first_step,
+            step_count,
+            can_control,
+        }
+    }
+
+    /// The first step that is not done, with its position in the whole plan, from 0.
+    #[must_use]
+    pub fn current(&self) -> Option<(usize, &PlanStep)> {
+        let (at, step) = self.plan.current()?;
+        Some((self.first_step + at, step))
+    }
 }
 
 #[cfg(test)]

@@ -7,13 +7,13 @@ use std::cmp::Reverse;
 
 use quorate_model::{ClusterName, ClusterView, Grant};
 
-use crate::api::palette::{Destination, Matches};
+use crate::palette_entry::{Matches, PaletteDestination};
 
 mod candidates;
 #[cfg(test)]
 mod tests;
 
-use candidates::{Candidate, Category};
+use candidates::{Category, SearchCandidate};
 
 const MOST_ENTRIES: usize = 15;
 /// One more than can be listed, to know whether there are more.
@@ -24,12 +24,12 @@ const MOST_WORDS: usize = 8;
 const FILLERS: [&str; 6] = ["a", "an", "in", "of", "the", "to"];
 
 /// The typed words, and where the user is.
-pub struct Query {
+pub struct SearchQuery {
     words: Vec<String>,
     cluster: Option<ClusterName>,
 }
 
-impl Query {
+impl SearchQuery {
     /// `place` is the cluster of the current page, or `cluster/group`.
     #[must_use]
     pub fn new(text: &str, place: Option<&str>) -> Self {
@@ -58,19 +58,20 @@ impl Query {
 
     /// For each word. A match in the label counts twice.
     fn scores(&self, label: &str, keywords: &str) -> Vec<u32> {
-        let (label, keywords) = (label.to_lowercase(), keywords.to_lowercase());
+        let label = label.to_lowercase();
+        let keywords = keywords.to_lowercase();
         let score = |word: &String| (2 * quality(word, &label)).max(quality(word, &keywords));
         self.words.iter().map(score).collect()
     }
 
     /// `None` unless every word matches.
-    fn score(&self, candidate: &Candidate) -> Option<u32> {
+    fn score(&self, candidate: &SearchCandidate) -> Option<u32> {
         let scores = self.scores(&candidate.entry.label, &candidate.keywords);
         (!scores.contains(&0)).then(|| scores.into_iter().sum())
     }
 
     /// Before anything is typed: the pages, then the actions on this cluster or else the clusters.
-    fn suggests(&self, candidate: &Candidate) -> bool {
+    fn suggests(&self, candidate: &SearchCandidate) -> bool {
         match candidate.category {
             Category::Page => true,
             Category::Cluster => self.cluster.is_none(),
@@ -106,9 +107,9 @@ fn quality(word: &str, text: &str) -> u32 {
 /// The best entries for a user with these grants. `views` are clusters that the user may see; in a
 /// tie, the earlier one wins.
 #[must_use]
-pub fn matches(query: &Query, grants: &[Grant], views: &[ClusterView]) -> Matches {
+pub fn matches(query: &SearchQuery, grants: &[Grant], views: &[ClusterView]) -> Matches {
     let is_typed = !query.words.is_empty();
-    let mut found: Vec<(u32, Candidate)> = candidates::all(grants, views)
+    let mut found: Vec<(u32, SearchCandidate)> = candidates::all(grants, views)
         .into_iter()
         .filter(|candidate| is_typed || query.suggests(candidate))
         .filter_map(|candidate| Some((query.score(&candidate)?, candidate)))
@@ -118,7 +119,7 @@ pub fn matches(query: &Query, grants: &[Grant], views: &[ClusterView]) -> Matche
         (
             candidate.category >= Category::ClusterAction,
             Reverse(*score),
-            candidate.entry.destination == Destination::Refused,
+            candidate.entry.destination == PaletteDestination::Refused,
             candidate.category,
         )
     });

@@ -126,7 +126,8 @@ pub fn field(
     rule: FieldRule,
     value: &str,
 ) -> AnyView {
-    let (is_reason, is_required) = (rule == FieldRule::Reason, rule != FieldRule::Optional);
+    let is_reason = rule == FieldRule::Reason;
+    let is_required = rule != FieldRule::Optional;
     let value = (!value.is_empty()).then(|| value.to_owned());
     view! {
         <div class="field">

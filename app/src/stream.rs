@@ -17,8 +17,8 @@ use web_sys::{MessageEvent, MessagePort, SharedWorker, Worker};
 
 use crate::{
     base::BasePath,
-    live::{Connection, Live, Topic, use_live},
-    pages::fleet::rows_on_screen,
+    live::{Live, StreamState, Topic, use_live},
+    pages::fleet::table::rows_on_screen,
     reactive::memo,
     session::use_session,
 };
@@ -97,7 +97,7 @@ pub fn follow() {
     Effect::new(move |previous: Option<()>| {
         let topic = topic.get();
         match previous {
-            None => live.connection.set(Connection::Opening),
+            None => live.connection.set(StreamState::Opening),
             Some(()) => follower.clear_previous_page(&topic),
         }
         follower.report();
@@ -151,7 +151,7 @@ impl Follower {
     /// Reports to the worker what this tab shows, if that has changed.
     fn report(&self) {
         let connection = self.live.connection.get_untracked();
-        if connection == Connection::SignedOut {
+        if connection == StreamState::SignedOut {
             return;
         }
         let topic = self.topic.get_untracked();
@@ -163,7 +163,7 @@ impl Follower {
         let hidden = if is_hidden { HIDDEN } else { "" };
         let shows = format!("{}\n{rows}\n{hidden}", topic.query());
         let interval = match connection {
-            Connection::Live => REPORT_EVERY_MS,
+            StreamState::Live => REPORT_EVERY_MS,
             _ if is_hidden => REPORT_EVERY_MS,
             _ => ASK_EVERY_MS,
         };
@@ -233,9 +233,9 @@ impl Follower {
         let connection = self.live.connection.get_untracked();
         if matches!(
             connection,
-            Connection::Reconnecting | Connection::Unreachable
+            StreamState::Reconnecting | StreamState::Unreachable
         ) {
-            self.set_connection(Connection::Live);
+            self.set_connection(StreamState::Live);
         }
     }
 
@@ -246,24 +246,24 @@ impl Follower {
             self.clock.set(Clock::starting(self.clock.get().now()));
         }
         self.set_connection(match connection {
-            _ if current == Connection::SignedOut => current,
-            "live" => Connection::Live,
-            "signed-out" => Connection::SignedOut,
+            _ if current == StreamState::SignedOut => current,
+            "live" => StreamState::Live,
+            "signed-out" => StreamState::SignedOut,
             // The user has reached the limit of streams.
-            "full" => Connection::Still,
-            _ if current == Connection::Unreachable => current,
-            "opening" => Connection::Opening,
-            _ => Connection::Reconnecting,
+            "full" => StreamState::Still,
+            _ if current == StreamState::Unreachable => current,
+            "opening" => StreamState::Opening,
+            _ => StreamState::Reconnecting,
         });
     }
 
-    fn set_connection(&self, connection: Connection) {
+    fn set_connection(&self, connection: StreamState) {
         let live = self.live;
         if connection != live.connection.get_untracked() {
             live.connection.set(connection);
         }
         let silence = match connection {
-            Connection::Live | Connection::Still => 0,
+            StreamState::Live | StreamState::Still => 0,
             _ => self.clock.get().elapsed_ms(),
         };
         if silence != live.silence_ms.get_untracked() {
@@ -284,9 +284,9 @@ impl Follower {
             .elapsed_ms()
             .min(browser_ms().saturating_sub(self.opened.get()));
         self.set_connection(match self.live.connection.get_untracked() {
-            Connection::Live if clock.elapsed_ms() > SILENCE_LIMIT_MS => Connection::Reconnecting,
-            Connection::Opening | Connection::Reconnecting if waited > CONNECT_TIMEOUT_MS => {
-                Connection::Unreachable
+            StreamState::Live if clock.elapsed_ms() > SILENCE_LIMIT_MS => StreamState::Reconnecting,
+            StreamState::Opening | StreamState::Reconnecting if waited > CONNECT_TIMEOUT_MS => {
+                StreamState::Unreachable
             }
             current => current,
         });

@@ -16,7 +16,8 @@ pub fn of_path(path: &str) -> String {
 #[must_use]
 pub fn name_of_path(path: &str) -> Option<String> {
     let mut parts = path.trim_matches('/').splitn(2, '/');
-    let (first, rest) = (parts.next()?, parts.next());
+    let first = parts.next()?;
+    let rest = parts.next();
     let title = match (first, rest) {
         ("", None) => words::FLEET.to_owned(),
         ("clusters", Some(rest)) => cluster_name(rest),

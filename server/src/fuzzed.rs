@@ -22,10 +22,10 @@ const PEER: &str = "10.0.0.1";
 const SECRET: &str = "rehearsed";
 
 /// One parser per folder of the corpus.
-pub type Reader = fn(&[u8]) -> bool;
+pub type FuzzedParser = fn(&[u8]) -> bool;
 
 /// All parsers, by the name of their folder.
-pub const READERS: [(&str, Reader); 7] = [
+pub const READERS: [(&str, FuzzedParser); 7] = [
     ("agent_answer", agent_answer),
     ("assertion", assertion),
     ("bundle", bundle),
@@ -108,7 +108,7 @@ pub fn configuration(bytes: &[u8]) -> bool {
     match Configuration::parse(text, []) {
         Ok(_) => true,
         Err(error) => {
-            assert!(!error.problems.is_empty(), "refused without a reason");
+            assert!(!error.messages.is_empty(), "refused without a reason");
             false
         }
     }
@@ -140,9 +140,9 @@ pub fn agent_answer(bytes: &[u8]) -> bool {
 
 fn peers() -> TrustedProxies {
     TrustedProxies::parse(&["10.0.0.0/24".to_owned(), "2001:db8:0:1::/64".to_owned()])
-        .unwrap_or_else(|problem| {
+        .unwrap_or_else(|message| {
             // Both are valid networks.
-            unreachable!("{problem}")
+            unreachable!("{message}")
         })
 }
 
@@ -179,7 +179,8 @@ mod tests {
         let names: BTreeSet<String> = READERS.map(|(name, _)| name.to_owned()).into();
         assert_eq!(folders, names, "a reader for each folder, and the reverse");
         for (name, read) in READERS {
-            let (mut readable, mut refused) = (0, 0);
+            let mut readable = 0;
+            let mut refused = 0;
             for file in fs::read_dir(corpus.join(name)).unwrap() {
                 if read(&fs::read(file.unwrap().path()).unwrap()) {
                     readable += 1

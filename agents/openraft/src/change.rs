@@ -15,9 +15,9 @@ use openraft::{
 use tokio::time::{Duration, Instant, sleep, timeout};
 
 use crate::{
-    Host, NewMember, Refusal,
-    gate::{self, Limits},
-    node::Core,
+    Host, NewMember, Refusal, gate,
+    gate::Limits,
+    raft_core::Core,
     view,
     wire::{ChangeRequest, GroupView, LeaderHint, Outcome, Receipt, Role, Verb},
 };
@@ -330,6 +330,39 @@ where
             sleep(POLL_INTERVAL).await;
         }
     }
+
+    /// openraft's own call always returns success at once, even if it does nothing or stops all writes
+    /// for seconds. So the agent makes the call only when the target can take over, and then polls for
+    /// the result.
+    pub(crate) async fn transfer(&self, target: &str, expected: &str) -> Result<Receipt, Refusal> {
+        let before = self
+            .wait_until_allowed(Verb::Transfer, target, expected)
+            .await?;
+        let id = self.id(target)?;
+        self.request(self.raft.trigger().transfer_leader(id))
+            .await?;
+        self.await_new_leader(&before, target).await
+    }
+
+    async fn await_new_leader(&self, before: &GroupView, target: &str) -> Result<Receipt, Refusal> {
+        let wait = Duration::from_millis(before.election_timeout_ms.saturating_mul(2));
+        let end = Instant::now() + wait;
+        loop {
+            let now = self.poll().await;
+            if let Some(leader) = new_leader(before, &now) {
+                let outcome = if leader == target {
+                    Outcome::Done
+                } else {
+                    Outcome::Other
+                };
+                return Ok(receipt(now, target, outcome));
+            }
+            if Instant::now() >= end {
+                return Err(transfer_outcome_unknown(before, &now, target));
+            }
+            sleep(POLL_INTERVAL).await;
+        }
+    }
 }
 
 fn required_member(request: &ChangeRequest) -> Result<&str, Refusal> {
@@ -352,4 +385,32 @@ fn membership_refusal<C: RaftTypeConfig>(
         | ChangeMembershipError::NodeMetadataChanged(_) => "refused-by-core",
     };
     Refusal::rule(code, error.to_string())
+}
+
+/// The leader of a newer term than that of `before`, once it is known.
+fn new_leader(before: &GroupView, now: &GroupView) -> Option<String> {
+    if now.term <= before.term {
+        return None;
+    }
+    now.leader.clone()
+}
+
+fn receipt(now: GroupView, target: &str, outcome: Outcome) -> Receipt {
+    Receipt {
+        action: Verb::Transfer,
+        member: Some(target.to_owned()),
+        outcome,
+        revision: now.membership.revision,
+        leader: now.leader,
+        term: now.term,
+        snapshot: None,
+    }
+}
+
+fn transfer_outcome_unknown(before: &GroupView, now: &GroupView, target: &str) -> Refusal {
+    if now.claims_leadership && now.term == before.term {
+        let text = format!("{target} did not take over; {} still leads.", now.member);
+        return Refusal::rule("transfer-not-taken", text);
+    }
+    Refusal::unknown("Leadership was let go of and no new leader was seen in time.")
 }

@@ -6,7 +6,7 @@ use openraft::{RaftTypeConfig, storage::RaftStateMachine};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use crate::{GROUP, Host, Refusal, node::Core};
+use crate::{GROUP, Host, Refusal, raft_core::Core};
 
 const FORMAT: u32 = 1;
 /// The two empty blocks that end a tar archive.

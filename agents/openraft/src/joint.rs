@@ -12,7 +12,7 @@ use openraft::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::{Host, node::Core};
+use crate::{Host, raft_core::Core};
 
 /// A running change ends its own joint configuration within this time.
 const ABANDONED_AFTER: Duration = Duration::from_secs(2);

@@ -16,16 +16,15 @@
 
 mod change;
 mod download;
-mod events;
 mod gate;
 mod host;
 mod joint;
 mod node;
+mod raft_core;
 mod refusal;
 mod requests;
 mod rights;
 mod routes;
-mod transfer;
 mod view;
 pub mod wire;
 
@@ -133,7 +132,7 @@ impl Agent {
         H: Host<C>,
     {
         let options = Arc::new(options);
-        let node = Arc::new(node::Core::new(raft, host, Arc::clone(&options)));
+        let node = Arc::new(raft_core::Core::new(raft, host, Arc::clone(&options)));
         tokio::spawn(joint::end_abandoned(Arc::downgrade(&node)));
         Self { node, options }
     }

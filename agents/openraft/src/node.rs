@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use futures::{FutureExt, future::BoxFuture};
-use openraft::{Raft, RaftTypeConfig, storage::RaftStateMachine};
-use tokio::sync::{Mutex, mpsc};
+use openraft::{RaftTypeConfig, storage::RaftStateMachine};
+use tokio::sync::mpsc;
 
 use crate::{
-    Host, Options, Refusal, Rights,
+    Host, Refusal, Rights,
     download::Part,
-    events,
+    raft_core::Core,
+    view,
     wire::{ChangeRequest, GroupView, Identity, Receipt},
 };
 
@@ -23,38 +24,6 @@ pub(crate) trait Node: Send + Sync + 'static {
     /// Sends the view at once and then whenever state, term, leader, roles or health change, until
     /// the receiver is dropped.
     fn follow(self: Arc<Self>, views: mpsc::Sender<GroupView>) -> BoxFuture<'static, ()>;
-}
-
-pub(crate) struct Core<C, SM, H>
-where
-    C: RaftTypeConfig<Term = u64>,
-    SM: RaftStateMachine<C>,
-    H: Host<C>,
-{
-    pub raft: Raft<C, SM>,
-    pub host: H,
-    pub options: Arc<Options>,
-    /// Held while a change runs: one at a time.
-    pub change_lock: Mutex<()>,
-    /// Held while a snapshot runs: one at a time.
-    pub snapshot_lock: Mutex<()>,
-}
-
-impl<C, SM, H> Core<C, SM, H>
-where
-    C: RaftTypeConfig<Term = u64>,
-    SM: RaftStateMachine<C>,
-    H: Host<C>,
-{
-    pub fn new(raft: Raft<C, SM>, host: H, options: Arc<Options>) -> Self {
-        Self {
-            raft,
-            host,
-            options,
-            change_lock: Mutex::new(()),
-            snapshot_lock: Mutex::new(()),
-        }
-    }
 }
 
 impl<C, SM, H> Node for Core<C, SM, H>
@@ -80,7 +49,7 @@ where
     }
 
     fn follow(self: Arc<Self>, views: mpsc::Sender<GroupView>) -> BoxFuture<'static, ()> {
-        events::follow(self, views).boxed()
+        view::follow(self, views).boxed()
     }
 }
 

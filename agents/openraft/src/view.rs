@@ -1,6 +1,6 @@
 //! Converts openraft's metrics to the protocol's types and computes ages.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use openraft::{
     Instant, LogId, RaftMetrics, RaftTypeConfig, ServerState,
@@ -8,10 +8,11 @@ use openraft::{
     async_runtime::watch::WatchReceiver,
     storage::RaftStateMachine,
 };
+use tokio::{sync::mpsc, time::timeout};
 
 use crate::{
     GROUP, Host, RequestCounter, Rights,
-    node::Core,
+    raft_core::Core,
     wire::{
         Capability, GroupSummary, GroupView, Identity, LeaderHint, LogPosition, Member, Membership,
         PROTOCOL, Progress, Role, State, Verb,
@@ -292,5 +293,45 @@ pub(crate) fn summary(view: &GroupView) -> GroupSummary {
         last_index: view.last_index,
         commit_index: view.commit_index,
         fault: view.fault.clone(),
+    }
+}
+
+/// How often health is checked while nothing changes: a core that panicked sends no event.
+const HEALTH_CHECK: Duration = Duration::from_secs(1);
+
+pub(crate) async fn follow<C, SM, H>(core: Arc<Core<C, SM, H>>, views: mpsc::Sender<GroupView>)
+where
+    C: RaftTypeConfig<Term = u64>,
+    SM: RaftStateMachine<C>,
+    H: Host<C>,
+{
+    // This channel reports changes of vote, state, leader and membership, not every entry.
+    let mut changes = core.raft.server_metrics();
+    let mut sent = None;
+    loop {
+        changes.borrow_watched();
+        let view = core.poll().await;
+        let revision = summary(&view).revision();
+        let stopped = view.state == State::Stopped;
+        if sent.as_ref() != Some(&revision) {
+            if views.send(view).await.is_err() {
+                return;
+            }
+            sent = Some(revision);
+        }
+        let moved = async {
+            if stopped
+                || timeout(HEALTH_CHECK, changes.changed())
+                    .await
+                    .is_ok_and(|c| c.is_err())
+            {
+                // The core has stopped and closed its channel: fall back to slow polling.
+                tokio::time::sleep(HEALTH_CHECK).await;
+            }
+        };
+        tokio::select! {
+            () = moved => {}
+            () = views.closed() => return,
+        }
     }
 }

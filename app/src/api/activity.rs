@@ -7,7 +7,7 @@ use server_fn::codec::Json;
 
 #[cfg(feature = "ssr")]
 use super::Caller;
-use super::Failure;
+use super::RequestFailure;
 use crate::pages::activity::query::ActivityFilter;
 
 /// The content of the activity page.
@@ -29,9 +29,10 @@ pub struct ShownActivity {
 /// # Errors
 /// If the filter names a cluster that does not exist or is not visible to the caller.
 #[server(name = ReadActivity, prefix = "/api/ui", endpoint = "activity", input = Json)]
-pub async fn read(filter: ActivityFilter) -> Result<ShownActivity, Failure> {
+pub async fn read(filter: ActivityFilter) -> Result<ShownActivity, RequestFailure> {
     let Caller { control, operator } = Caller::from_context()?;
-    let (monitor, now) = (&control.monitor, control.now());
+    let monitor = &control.monitor;
+    let now = control.now();
     let cluster = filter.cluster.as_deref();
     let until = |to: Timestamp| (to < now).then_some(to);
     let lanes = filter.lanes(now);
@@ -39,7 +40,7 @@ pub async fn read(filter: ActivityFilter) -> Result<ShownActivity, Failure> {
         .activity_overview(&operator, cluster, lanes.from, until(lanes.to))
         .await?;
     // The sentence of a shared link must not change when the lanes move on.
-    if let Some(selection) = filter.selection(now).filter(|it| it.from < now) {
+    if let Some(selection) = filter.selection(now).filter(|period| period.from < now) {
         let to = Some(selection.to.min(now));
         let selected = monitor
             .activity_overview(&operator, cluster, selection.from, to)

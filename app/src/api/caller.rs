@@ -1,11 +1,9 @@
 //! The caller of a server function, from the request's context and never from its arguments.
 
-use axum::http::StatusCode;
 use leptos::prelude::use_context;
-use leptos_axum::ResponseOptions;
 use quorate_control::{Control, ControlError, Operator};
 
-use super::Failure;
+use super::{RequestFailure, failure::with_status};
 use crate::{
     base::{BasePath, segment},
     session::Visitor,
@@ -20,25 +18,29 @@ pub struct Caller {
 impl Caller {
     /// # Errors
     /// `not-signed-in` without a session.
-    pub fn from_context() -> Result<Self, Failure> {
+    pub fn from_context() -> Result<Self, RequestFailure> {
         let control = use_context::<Control>();
         let operator = use_context::<Visitor>().and_then(|Visitor(operator)| operator);
         match (control, operator) {
             (Some(control), Some(operator)) => Ok(Self { control, operator }),
-            _ => Err(with_status(Failure::not_signed_in())),
+            _ => Err(with_status(RequestFailure::not_signed_in())),
         }
     }
 }
 
 /// The names of the clusters that the operator may see.
 pub(super) fn cluster_names(control: &Control, operator: &Operator) -> Vec<String> {
-    let fleet = control.monitor.fleet(operator).into_iter();
-    fleet.map(|cluster| cluster.name.0).collect()
+    control
+        .monitor
+        .fleet(operator)
+        .into_iter()
+        .map(|cluster| cluster.name.0)
+        .collect()
 }
 
 /// Translates the error of a use case for the page. Also gives the HTTP response its status, and
 /// logs internal errors.
-impl From<ControlError> for Failure {
+impl From<ControlError> for RequestFailure {
     fn from(error: ControlError) -> Self {
         let mut problem = error.problem();
         // The page that verifies the user's identity, as a path below Quorate's own address.
@@ -59,17 +61,6 @@ impl From<ControlError> for Failure {
         }
         with_status(Self(problem))
     }
-}
-
-/// Gives the HTTP response the status of the problem.
-pub(super) fn with_status(failure: Failure) -> Failure {
-    if let (Some(options), Ok(status)) = (
-        use_context::<ResponseOptions>(),
-        StatusCode::from_u16(failure.0.status),
-    ) {
-        options.set_status(status);
-    }
-    failure
 }
 
 /// The causes of an error, outermost first, as one log line.

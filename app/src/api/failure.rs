@@ -13,7 +13,7 @@ use crate::words::actions as words;
 /// the page also understands the response of a middleware in front of the function.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
-pub struct Failure(pub Problem);
+pub struct RequestFailure(pub Problem);
 
 /// The error code for a request without a response. The server may have received it.
 pub const CONSOLE_UNREACHABLE: &str = "console-unreachable";
@@ -22,7 +22,7 @@ const RESPONSE_NOT_UNDERSTOOD: &str = "answer-not-understood";
 /// The error code for a request without a session.
 pub const NOT_SIGNED_IN: &str = "not-signed-in";
 
-impl Failure {
+impl RequestFailure {
     #[must_use]
     pub fn not_signed_in() -> Self {
         Self(Problem::new(
@@ -50,15 +50,15 @@ impl Failure {
     }
 }
 
-impl std::fmt::Display for Failure {
+impl std::fmt::Display for RequestFailure {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.0.title)
     }
 }
 
-impl std::error::Error for Failure {}
+impl std::error::Error for RequestFailure {}
 
-impl FromServerFnError for Failure {
+impl FromServerFnError for RequestFailure {
     type Encoder = JsonEncoding;
 
     // The library's own texts may quote the request, so none of them is shown.
@@ -88,9 +88,25 @@ impl FromServerFnError for Failure {
         }
         let failure = Self(Problem::new(status, code, title, hint));
         #[cfg(feature = "ssr")]
-        let failure = super::caller::with_status(failure);
+        let failure = with_status(failure);
         failure
     }
+}
+
+/// Gives the HTTP response the status of the problem.
+#[cfg(feature = "ssr")]
+pub(super) fn with_status(failure: RequestFailure) -> RequestFailure {
+    use axum::http::StatusCode;
+    use leptos::prelude::use_context;
+    use leptos_axum::ResponseOptions;
+
+    if let (Some(options), Ok(status)) = (
+        use_context::<ResponseOptions>(),
+        StatusCode::from_u16(failure.0.status),
+    ) {
+        options.set_status(status);
+    }
+    failure
 }
 
 #[cfg(test)]
@@ -112,14 +128,14 @@ mod tests {
             axis: Axis::Availability,
             text: "Even.".to_owned(),
         }];
-        let failure = Failure(problem);
-        assert_eq!(Failure::de(failure.ser()), failure);
+        let failure = RequestFailure(problem);
+        assert_eq!(RequestFailure::de(failure.ser()), failure);
     }
 
     #[test]
     fn middleware_problem_document_is_parsed() {
         let body = br#"{"type":"about:blank","status":403,"code":"cross-site","title":"No.","hint":"Reload."}"#;
-        let failure = Failure::de(body.to_vec().into());
+        let failure = RequestFailure::de(body.to_vec().into());
         assert_eq!(
             (failure.0.status, failure.0.code.as_str()),
             (403, "cross-site")
@@ -130,7 +146,7 @@ mod tests {
     #[test]
     fn unreadable_body_is_a_client_error() {
         let error = ServerFnErrorErr::Deserialization("key must be a string".to_owned());
-        let failure = Failure::from_server_fn_error(error);
+        let failure = RequestFailure::from_server_fn_error(error);
         assert_eq!(
             (failure.0.status, failure.0.code.as_str()),
             (400, "malformed")
@@ -139,7 +155,8 @@ mod tests {
 
     #[test]
     fn errors_never_quote_the_request() {
-        let failure = Failure::from_server_fn_error(ServerFnErrorErr::Args("hunter2".to_owned()));
+        let failure =
+            RequestFailure::from_server_fn_error(ServerFnErrorErr::Args("hunter2".to_owned()));
         assert!(!serde_json::to_string(&failure).unwrap().contains("hunter2"));
     }
 }

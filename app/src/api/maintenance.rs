@@ -6,14 +6,17 @@ use server_fn::codec::Json;
 
 #[cfg(feature = "ssr")]
 use super::Caller;
-use super::Failure;
+use super::RequestFailure;
 
 /// Whether `target` may be stopped now; changes nothing.
 ///
 /// # Errors
 /// If the target is unknown, or the caller may not see it.
 #[server(name = PreviewMaintenance, prefix = "/api/ui", endpoint = "maintenance-preview", input = Json)]
-pub async fn preview(target: MaintenanceTarget, expect: Expect) -> Result<StopPreview, Failure> {
+pub async fn preview(
+    target: MaintenanceTarget,
+    expect: Expect,
+) -> Result<StopPreview, RequestFailure> {
     let Caller { control, operator } = Caller::from_context()?;
     Ok(control
         .maintenance
@@ -26,7 +29,7 @@ pub async fn preview(target: MaintenanceTarget, expect: Expect) -> Result<StopPr
 /// # Errors
 /// 403 without permission, 422 `maintenance-blocked` with the checks.
 #[server(name = StartMaintenance, prefix = "/api/ui", endpoint = "maintenance-start", input = Json)]
-pub async fn start(request: MaintenanceRequest) -> Result<String, Failure> {
+pub async fn start(request: MaintenanceRequest) -> Result<String, RequestFailure> {
     let Caller { control, operator } = Caller::from_context()?;
     Ok(control.maintenance.start(&operator, &request).await?.id)
 }

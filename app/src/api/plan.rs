@@ -7,7 +7,7 @@ use server_fn::codec::Json;
 
 #[cfg(feature = "ssr")]
 use super::Caller;
-use super::Failure;
+use super::RequestFailure;
 use crate::live::ShownPlan;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,7 +26,7 @@ pub async fn preview(
     cluster: String,
     group: Option<String>,
     goal: Goal,
-) -> Result<PlanPreview, Failure> {
+) -> Result<PlanPreview, RequestFailure> {
     let Caller { control, operator } = Caller::from_context()?;
     let plans = &control.plans;
     match plans
@@ -41,7 +41,7 @@ pub async fn preview(
             ))))
         }
         Err(quorate_control::ControlError::Refused { checks }) => Ok(PlanPreview::Refused(checks)),
-        Err(error) => Err(Failure::from(error)),
+        Err(error) => Err(RequestFailure::from(error)),
     }
 }
 
@@ -50,7 +50,7 @@ pub async fn preview(
 /// # Errors
 /// 403 without permission or step-up, 409 `cluster-moved`, 422 `refused` with the checks.
 #[server(name = SubmitPlan, prefix = "/api/ui", endpoint = "plan-submit", input = Json)]
-pub async fn submit(cluster: String, request: PlanRequest) -> Result<String, Failure> {
+pub async fn submit(cluster: String, request: PlanRequest) -> Result<String, RequestFailure> {
     let Caller { control, operator } = Caller::from_context()?;
     Ok(control
         .plans

@@ -9,7 +9,7 @@ use server_fn::codec::Json;
 
 #[cfg(feature = "ssr")]
 use super::Caller;
-use super::Failure;
+use super::RequestFailure;
 
 /// A snapshot that exists, or should.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -92,18 +92,20 @@ const ROWS: u32 = 100;
 pub async fn list(
     cluster: Option<String>,
     after: Option<String>,
-) -> Result<SnapshotOverview, Failure> {
+) -> Result<SnapshotOverview, RequestFailure> {
     use quorate_domain::text;
 
     let Caller { control, operator } = Caller::from_context()?;
     let snapshots = &control.snapshots;
     let newest = snapshots.newest_of_each_cluster(&operator);
     let held = snapshots.held(&operator).into_iter().map(|held| {
-        let (cluster, at) = (held.cluster.as_str(), held.newest_at.in_words());
+        let cluster = held.cluster.as_str();
+        let at = held.newest_at.in_words();
         let sentence = text::snapshots_held(cluster, held.count, &at);
         (sentence, text::release_command(cluster, &held.history))
     });
-    let (cluster, after) = (cluster.as_deref(), after.as_deref());
+    let cluster = cluster.as_deref();
+    let after = after.as_deref();
     let page = snapshots.list(&operator, cluster, after, ROWS).await?;
     let tests = snapshots.newest_restore_tests(&operator);
     let clusters = control.monitor.rows(&operator);
@@ -157,24 +159,32 @@ impl RestoreTestRow {
 
 #[cfg(feature = "ssr")]
 fn rows(snapshots: Vec<quorate_control::Snapshot>) -> Vec<SnapshotRow> {
-    use quorate_control::CopyState;
+    use quorate_model::CopyState;
 
     let rows = snapshots.into_iter().filter_map(|snapshot| {
-        let check = match &snapshot {
-            it if it.foreign => SnapshotCheck::Foreign,
-            it if it.copies.iter().any(|copy| copy.state.is_lost()) => SnapshotCheck::Lost,
+        let check = if snapshot.foreign {
+            SnapshotCheck::Foreign
+        } else if snapshot.copies.iter().any(|copy| copy.state.is_lost()) {
+            SnapshotCheck::Lost
+        } else if !snapshot.exists() {
             // Retention has deleted it.
-            it if !it.exists() => return None,
-            it if it.held => SnapshotCheck::Held,
-            it if it.is_unread() => SnapshotCheck::Unread,
-            it if it.sha256.is_some() => SnapshotCheck::Verified,
-            _ => SnapshotCheck::InCluster,
+            return None;
+        } else if snapshot.held {
+            SnapshotCheck::Held
+        } else if snapshot.is_unread() {
+            SnapshotCheck::Unread
+        } else if snapshot.sha256.is_some() {
+            SnapshotCheck::Verified
+        } else {
+            SnapshotCheck::InCluster
         };
         let kind = snapshot.origin.as_ref().and_then(|origin| origin.kind);
         let best = kind.and_then(|kind| kind.profile().best_restore_level);
         let restore_state = RestoreState::of(snapshot.restore_test.as_ref(), best);
-        let copies = snapshot.copies.into_iter();
-        let stored = copies.filter(|copy| copy.state == CopyState::Stored);
+        let stored = snapshot
+            .copies
+            .into_iter()
+            .filter(|copy| copy.state == CopyState::Stored);
         Some(SnapshotRow {
             id: snapshot.id,
             cluster: snapshot.cluster,

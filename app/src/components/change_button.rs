@@ -4,7 +4,7 @@ use leptos::{prelude::*, task::spawn_local};
 use quorate_domain::permission::missing;
 use quorate_model::{ClusterName, Permission, Verb};
 
-use super::{DialogTarget, Subject};
+use super::{DialogSubject, DialogTarget};
 use crate::{
     api,
     base::cluster_path,
@@ -19,15 +19,15 @@ use crate::{
 pub fn change_button(
     cluster: &ClusterName,
     tags: &[String],
-    subject: Subject,
+    subject: DialogSubject,
     text: &str,
     label: String,
 ) -> AnyView {
     let permission = match &subject {
-        Subject::Change(action) => Permission::Act(action.verb()),
-        Subject::Maintenance(_) => Permission::Maintain,
+        DialogSubject::Change(action) => Permission::Act(action.verb()),
+        DialogSubject::Maintenance(_) => Permission::Maintain,
         // The plan of an issue replaces a member.
-        Subject::Plan(_) => Permission::Act(Verb::Remove),
+        DialogSubject::Plan(_) => Permission::Act(Verb::Remove),
     };
     let session = use_session();
     let grants = session
@@ -44,14 +44,17 @@ pub fn change_button(
         None => (text.to_owned(), label),
     };
     let target = use_context::<DialogTarget>();
-    let (name, page) = (cluster.0.clone(), cluster_path(cluster.as_str()));
+    let name = cluster.0.clone();
+    let page = cluster_path(cluster.as_str());
     let is_loading = RwSignal::new(false);
     let press = move |_| {
         if is_refused || is_loading.get_untracked() {
             return;
         }
         is_loading.set(true);
-        let (name, page, subject) = (name.clone(), page.clone(), subject.clone());
+        let name = name.clone();
+        let page = page.clone();
+        let subject = subject.clone();
         let pressed_on = page_path();
         spawn_local(async move {
             let loaded = api::page::load(Topic::Cluster { name }).await;

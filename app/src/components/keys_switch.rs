@@ -32,7 +32,8 @@ pub fn KeysSwitch() -> impl IntoView {
 #[cfg(feature = "hydrate")]
 #[must_use]
 pub fn are_shortcuts_enabled() -> bool {
-    storage().is_none_or(|it| it.get_item(STORED_AS).ok().flatten().as_deref() != Some("off"))
+    storage()
+        .is_none_or(|storage| storage.get_item(STORED_AS).ok().flatten().as_deref() != Some("off"))
 }
 
 #[cfg(not(feature = "hydrate"))]

@@ -22,8 +22,8 @@ pub fn close_from_outside() {
         let pressed = window_event_listener(ev::pointerdown, |event| {
             let element = event
                 .target()
-                .and_then(|it| it.dyn_into::<web_sys::Element>().ok());
-            let menu = element.and_then(|it| it.closest("details.menu").ok().flatten());
+                .and_then(|target| target.dyn_into::<web_sys::Element>().ok());
+            let menu = element.and_then(|element| element.closest("details.menu").ok().flatten());
             if menu.is_none() {
                 close(Focus::Stays);
             }
@@ -55,7 +55,7 @@ pub fn close(focus: Focus) {
     let Some(menu) = open else { return };
     let _ = menu.remove_attribute("open");
     let summary = menu.query_selector("summary").ok().flatten();
-    let summary = summary.and_then(|it| it.dyn_into::<web_sys::HtmlElement>().ok());
+    let summary = summary.and_then(|element| element.dyn_into::<web_sys::HtmlElement>().ok());
     if let Some(summary) = summary.filter(|_| focus == Focus::ToOpener) {
         let _ = summary.focus();
     }

@@ -13,8 +13,6 @@ use crate::{
 
 mod results;
 
-/// Instead of results, this text shows the shortcuts.
-pub const HELP: &str = "?";
 const LIST_ID: &str = "palette-list";
 
 /// The dialog and what was typed into it.
@@ -66,12 +64,13 @@ pub fn palette() -> AnyView {
         is_entered: RwSignal::new(false),
     };
     #[cfg(feature = "hydrate")]
-    super::shortcuts::listen(palette);
-    let (dialog, input) = (palette.dialog, palette.input);
+    super::shortcuts::listen(move |text| palette.open(text));
+    let dialog = palette.dialog;
+    let input = palette.input;
     let is_open = memo(move || palette.is_open.get());
     // The event is late: the dialog may be open again.
     let closed = move |_| {
-        let is_open = dialog.get_untracked().is_some_and(|it| it.open());
+        let is_open = dialog.get_untracked().is_some_and(|dialog| dialog.open());
         palette.is_open.set(is_open);
     };
     let typed = move |event: ev::Event| palette.set_text(event_target_value(&event));

@@ -4,12 +4,7 @@ use leptos::prelude::*;
 use leptos_router::hooks::use_location;
 use quorate_model::{AccessRole, Permission};
 
-use super::{
-    icon::{self, Outline},
-    keys_switch::KeysSwitch,
-    ring::mark,
-    theme_switch::ThemeSwitch,
-};
+use super::{keys_switch::KeysSwitch, ring::mark, theme_switch::ThemeSwitch};
 use crate::{
     base::{BasePath, path},
     live::use_live,
@@ -40,13 +35,13 @@ pub fn Rail() -> impl IntoView {
             <a class="rail-brand" href=path("/")>{mark()} <span>{words::PRODUCT}</span></a>
             <nav class="rail-nav" aria-label=words::MAIN_NAVIGATION>
                 <ul>
-                    <RailLink to="/" outline=icon::FLEET label=words::FLEET count=fleet is_alert=no_alert/>
-                    <RailLink to="/issues" outline=icon::ISSUES label=words::ISSUES count=issues is_alert has_warning/>
-                    <RailLink to="/changes" outline=icon::CHANGES label=words::CHANGES count=running is_alert=no_alert/>
-                    <RailLink to="/snapshots" outline=icon::SNAPSHOTS label=words::SNAPSHOTS count=none is_alert=no_alert/>
-                    <RailLink to="/activity" outline=icon::ACTIVITY label=words::ACTIVITY count=none is_alert=no_alert/>
-                    {audit.then(|| view! { <RailLink to="/audit" outline=icon::AUDIT label=words::AUDIT count=none is_alert=no_alert/> })}
-                    <RailLink to="/access" outline=icon::PERSON label=words::ACCESS count=none is_alert=no_alert/>
+                    <RailLink to="/" outline=FLEET_ICON label=words::FLEET count=fleet is_alert=no_alert/>
+                    <RailLink to="/issues" outline=ISSUES_ICON label=words::ISSUES count=issues is_alert has_warning/>
+                    <RailLink to="/changes" outline=CHANGES_ICON label=words::CHANGES count=running is_alert=no_alert/>
+                    <RailLink to="/snapshots" outline=SNAPSHOTS_ICON label=words::SNAPSHOTS count=none is_alert=no_alert/>
+                    <RailLink to="/activity" outline=ACTIVITY_ICON label=words::ACTIVITY count=none is_alert=no_alert/>
+                    {audit.then(|| view! { <RailLink to="/audit" outline=AUDIT_ICON label=words::AUDIT count=none is_alert=no_alert/> })}
+                    <RailLink to="/access" outline=PERSON_ICON label=words::ACCESS count=none is_alert=no_alert/>
                 </ul>
             </nav>
             {session.map(|session| view! { <UserMenu session/> })}
@@ -92,7 +87,7 @@ fn RailLink(
     view! {
         <li>
             <a class="rail-link" href=href aria-current=move || is_current.get().then_some("page")>
-                {icon::icon(outline)}
+                {icon(outline)}
                 <span>{label}</span>
                 <span class=move || class()>{reactive_view(move || count_text(count.get()))}</span>
             </a>
@@ -119,7 +114,7 @@ fn UserMenu(session: UserSession) -> impl IntoView {
     view! {
         <details class="menu user" name="menu">
             <summary>
-                {icon::icon(icon::PERSON)}
+                {icon(PERSON_ICON)}
                 <span class="user-who">
                     <strong>{session.name}</strong>
                     <span class="user-role">{roles.join(", ")} " · " {words::means(session.means)}</span>
@@ -134,4 +129,26 @@ fn UserMenu(session: UserSession) -> impl IntoView {
             </div>
         </details>
     }
+}
+
+/// The outline of an icon in a square of 16 px.
+type Outline = &'static str;
+
+const FLEET_ICON: Outline = "M2.5 3h11v4h-11zM2.5 9h11v4h-11zM5 5h.01M5 11h.01";
+const ISSUES_ICON: Outline = "M8 2.5 14 13H2zM8 6.5v3M8 11.2h.01";
+const CHANGES_ICON: Outline = "M2.5 5.5h10M10 3l2.5 2.5L10 8M13.5 10.5h-10M6 8l-2.5 2.5L6 13";
+const SNAPSHOTS_ICON: Outline = "M8 2.2a5.8 5.8 0 1 1 0 11.6A5.8 5.8 0 0 1 8 2.2zM8 5v3.2l2 1.2";
+const ACTIVITY_ICON: Outline = "M1.5 8.5h3l2-5.5 3 10 2-4.5h3";
+const AUDIT_ICON: Outline = "M3.5 2h6l3 3v9h-9zM6 8h4M6 11h4";
+const PERSON_ICON: Outline =
+    "M8 2.2a2.8 2.8 0 1 1 0 5.6 2.8 2.8 0 0 1 0-5.6zM2.8 14c.2-2.6 2.2-4 5.2-4s5 1.4 5.2 4";
+
+#[must_use]
+fn icon(outline: Outline) -> AnyView {
+    view! {
+        <svg class="icon" viewBox="0 0 16 16" width="16" height="16" aria-hidden="true">
+            <path d=outline/>
+        </svg>
+    }
+    .into_any()
 }

@@ -17,7 +17,8 @@ pub fn recovery_sources(
     basis: &str,
     name: impl Fn(&RecoverySource) -> AnyView,
 ) -> AnyView {
-    let (mut first, mut rest) = (Vec::new(), Vec::new());
+    let mut first = Vec::new();
+    let mut rest = Vec::new();
     for (at, source) in sources.iter().enumerate() {
         let is_chosen = source.id == chosen;
         let item = item(source, is_chosen, name(source));
@@ -39,7 +40,8 @@ pub fn recovery_sources(
 
 fn item(source: &RecoverySource, is_chosen: bool, name: AnyView) -> AnyView {
     let mark = is_chosen.then(|| view! { <span class="source-mark">{words::CHOSEN}</span> });
-    let (state, loss) = (source.state.clone(), source.loss.clone());
+    let state = source.state.clone();
+    let loss = source.loss.clone();
     view! {
         <li class="source" aria-current=is_chosen.then_some("true")>
             <p class="source-name"><strong>{name}</strong> {mark}</p>

@@ -11,10 +11,7 @@ use leptos::prelude::*;
 use quorate_model::{ClusterView, MemberId, MemberState, Picture, PictureMember, Quorum, Role};
 
 use super::{decimal::decimal, tags::Tone};
-
-mod label;
-
-use label::label;
+use crate::words::{figures::count, ring as words};
 
 /// The size of the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -180,10 +177,7 @@ pub fn picture_ring(picture: &Picture, size: RingSize) -> AnyView {
 /// The members for the ring of a cluster.
 #[must_use]
 pub fn ring_members(view: &ClusterView) -> Vec<PictureMember> {
-    let members = view.members.iter();
-    members
-        .map(|member| PictureMember::of(member, false))
-        .collect()
+    view.members.iter().map(PictureMember::of).collect()
 }
 
 /// The logo: three voters in sync, the tick at two.
@@ -283,7 +277,8 @@ fn circle(
     let mut start = 0.0;
     let mut drawn = Vec::with_capacity(arcs.len());
     for arc in arcs {
-        let (from, to) = (start + gap / 2.0, start + turn - gap / 2.0);
+        let from = start + gap / 2.0;
+        let to = start + turn - gap / 2.0;
         // Solid would claim a quorum, and hatched a failure.
         let hollow = (arc == Arc::Answering).then(|| {
             let edge = stroke / 5.0;
@@ -308,16 +303,16 @@ fn circle(
 /// start, because SVG draws no arc that ends where it starts.
 fn path(centre: f64, radius: f64, from: f64, to: f64) -> String {
     let to = to.min(from + 0.9995);
-    let (x0, y0) = written(point(centre, radius, from));
-    let (x1, y1) = written(point(centre, radius, to));
+    let (x0, y0) = point(centre, radius, from);
+    let (x1, y1) = point(centre, radius, to);
     let large = if to - from > 0.5 { 1 } else { 0 };
     let radius = decimal(radius);
     format!("M{x0} {y0}A{radius} {radius} 0 {large} 1 {x1} {y1}")
 }
 
 fn tick(centre: f64, radius: f64, reach: f64, at: f64) -> AnyView {
-    let (x1, y1) = written(point(centre, radius - reach, at));
-    let (x2, y2) = written(point(centre, radius + reach, at));
+    let (x1, y1) = point(centre, radius - reach, at);
+    let (x2, y2) = point(centre, radius + reach, at);
     let d = format!("M{x1} {y1}L{x2} {y2}");
     view! { <path class="ring-tick" d=d/> }.into_any()
 }
@@ -330,7 +325,7 @@ fn dots(learners: usize, geometry: &Geometry) -> Vec<AnyView> {
     let mut dots = Vec::new();
     let mut at = 0.0;
     for _ in 0..learners.min(12) {
-        let (x, y) = written(point(centre, orbit, at));
+        let (x, y) = point(centre, orbit, at);
         let radius = decimal(geometry.dot_radius);
         dots.push(view! { <circle class="ring-dot" cx=x cy=y r=radius/> }.into_any());
         at += pitch;
@@ -338,16 +333,16 @@ fn dots(learners: usize, geometry: &Geometry) -> Vec<AnyView> {
     dots
 }
 
-fn point(centre: f64, radius: f64, turns: f64) -> (f64, f64) {
+fn point(centre: f64, radius: f64, turns: f64) -> (String, String) {
     // The last bit can differ between server and browser, and must not decide how 10.375 is rounded.
     let rounded = |value: f64| (value * 1e9).round() / 1e9;
     let angle = turns * TAU;
-    let (sine, cosine) = (rounded(angle.sin()), rounded(angle.cos()));
-    (centre + radius * sine, centre - radius * cosine)
-}
-
-fn written((x, y): (f64, f64)) -> (String, String) {
-    (decimal(x), decimal(y))
+    let sine = rounded(angle.sin());
+    let cosine = rounded(angle.cos());
+    (
+        decimal(centre + radius * sine),
+        decimal(centre - radius * cosine),
+    )
 }
 
 fn middle(quorum: &Quorum) -> AnyView {
@@ -373,6 +368,45 @@ fn figures(quorum: &Quorum) -> String {
             format!("{}/{voters}", quorum.answering)
         }
         voters => format!("{}/{voters}", quorum.participating),
+    }
+}
+
+fn label(members: &[PictureMember], quorum: &Quorum) -> String {
+    if quorum.voters == 0 {
+        return words::NOTHING_KNOWN.to_owned();
+    }
+    let mut parts = Vec::new();
+    let joint = quorum.configs.len() > 1;
+    let all: Vec<&PictureMember> = members.iter().filter(|m| m.role.votes()).collect();
+    for (arc, voters) in counts(&all, if joint { 0 } else { quorum.participating }) {
+        if voters > 0 {
+            parts.push(format!("{voters} {}", word(arc)));
+        }
+    }
+    let learners = members.iter().filter(|member| !member.role.votes()).count();
+    if learners > 0 {
+        parts.push(count(
+            u64::try_from(learners).unwrap_or_default(),
+            words::LEARNER,
+            words::LEARNERS,
+        ));
+    }
+    if joint {
+        parts.push(words::JOINT.to_owned());
+    }
+    let head = words::replicating(quorum.participating, quorum.voters, quorum.majority);
+    format!("{head} {}", parts.join(", "))
+}
+
+const fn word(arc: Arc) -> &'static str {
+    match arc {
+        Arc::InSync => words::IN_SYNC,
+        Arc::Changed => words::CHANGED,
+        Arc::Lagging => words::LAGGING,
+        Arc::Answering => words::ANSWERING,
+        Arc::Silent => words::SILENT,
+        Arc::InMaintenance => words::IN_MAINTENANCE,
+        Arc::Unknown => words::UNKNOWN,
     }
 }
 

@@ -6,10 +6,8 @@ use leptos::{ev, prelude::*};
 use wasm_bindgen::JsCast;
 use web_sys::{Element, HtmlElement};
 
-use super::{
-    keys_switch::are_shortcuts_enabled,
-    palette::{HELP, Palette},
-};
+use super::keys_switch::are_shortcuts_enabled;
+use crate::words::palette::HELP;
 
 /// How long `g` waits for its second key.
 const SEQUENCE_MS: f64 = 2_000.0;
@@ -17,7 +15,7 @@ const SEQUENCE_MS: f64 = 2_000.0;
 const ROWS: &str = "main tbody tr:has(a[href])";
 
 /// Call it once: the listener lives as long as the frame, which is as long as the document.
-pub fn listen(palette: Palette) {
+pub fn listen(open_palette: impl Fn(&str) + 'static) {
     let sequence_ends = Cell::new(0.0);
     let _permanent = window_event_listener(ev::keydown, move |event| {
         // Chrome's autofill sends this event without a key, and reading the key would throw.
@@ -34,14 +32,14 @@ pub fn listen(palette: Palette) {
         match key.as_str() {
             "k" | "K" if is_command && !event.shift_key() => {
                 if !has_dialog {
-                    palette.open("");
+                    open_palette("");
                 }
             }
             _ if is_command || has_dialog || is_typing() => return,
-            "?" => palette.open(HELP),
+            "?" => open_palette(HELP),
             "/" => match find("main input[type=search]") {
                 Some(filter) => focus(&filter),
-                None => palette.open(""),
+                None => open_palette(""),
             },
             "g" => sequence_ends.set(event.time_stamp() + SEQUENCE_MS),
             "f" if follows_g => {

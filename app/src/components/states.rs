@@ -76,7 +76,8 @@ pub fn Reload() -> impl IntoView {
 /// The current URL with its query.
 pub fn current_url() -> impl Fn() -> String + Copy {
     let location = use_location();
-    let (pathname, search) = (location.pathname, location.search);
+    let pathname = location.pathname;
+    let search = location.search;
     move || {
         let path = pathname.get();
         match search.get() {

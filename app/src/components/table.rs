@@ -70,7 +70,7 @@ fn row(columns: &[Column], cells: Vec<AnyView>) -> AnyView {
 }
 
 fn frame(class: &'static str, caption: &str, columns: &[Column], rows: Vec<AnyView>) -> AnyView {
-    let headings: Vec<AnyView> = columns.iter().map(|it| it.heading_cell()).collect();
+    let headings: Vec<AnyView> = columns.iter().map(|column| column.heading_cell()).collect();
     view! {
         <table class=class>
             <caption class="unseen">{caption.to_owned()}</caption>

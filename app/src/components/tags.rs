@@ -1,7 +1,10 @@
 //! Small tags for roles and states. Their texts and outlines differ, so colour is not needed to read them.
 
 use leptos::prelude::*;
-use quorate_domain::urgency::{cluster_severity, quorum_severity};
+use quorate_domain::{
+    text::{change_state_label, member_state_label},
+    urgency::{cluster_severity, quorum_severity},
+};
 use quorate_model::{
     ActivityTone, ChangeState, ClusterSummary, ClusterView, MaintenanceState, MemberState,
     PlanState, Quorum, Role, Severity,
@@ -153,7 +156,7 @@ pub fn StateTag(state: MemberState, #[prop(optional)] in_maintenance: bool) -> i
     let tone = Tone::of_member(state, in_maintenance);
     let class = format!("tag {} state-{}", tone.class(), slug(state));
     view! {
-        <span class=class>{words::state(state)}</span>
+        <span class=class>{member_state_label(state)}</span>
         {in_maintenance.then(|| view! { " " <span class="tag role role-voter">{words::IN_MAINTENANCE}</span> })}
     }
 }
@@ -179,5 +182,5 @@ pub const fn slug(state: MemberState) -> &'static str {
 /// The state of a change.
 #[component]
 pub fn ChangeTag(state: ChangeState) -> impl IntoView {
-    view! { <Tag tone=Tone::of_change(state) text=words::change_state(state)/> }
+    view! { <Tag tone=Tone::of_change(state) text=change_state_label(state)/> }
 }

@@ -10,7 +10,6 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::{EmergencyStatus, Navigation, PageState, ShownPlan, Topic};
-use crate::pages::snapshots::is_about_snapshots;
 
 /// How many ended plans, and how much ended maintenance, the page of changes lists.
 const RECENT: u32 = 20;
@@ -109,7 +108,8 @@ pub async fn page_state(
         }
         Topic::Change { id } => {
             let change = control.changes.get(operator, id).await?;
-            let (cluster, group) = (change.cluster.as_str(), change.group.as_deref());
+            let cluster = change.cluster.as_str();
+            let group = change.group.as_deref();
             // A change is shown even if its group no longer exists.
             let view = view_of(control, operator, cluster, group).await;
             state.cluster = match group {
@@ -124,7 +124,7 @@ pub async fn page_state(
 
 fn json<T: Serialize>(list: &[T]) -> Vec<Value> {
     list.iter()
-        .filter_map(|it| serde_json::to_value(it).ok())
+        .filter_map(|element| serde_json::to_value(element).ok())
         .collect()
 }
 
@@ -132,8 +132,13 @@ fn json<T: Serialize>(list: &[T]) -> Vec<Value> {
 fn maintenance_of(control: &Control, operator: &Operator, view: &ClusterView) -> Vec<Maintenance> {
     let plan = view.plan.as_ref().map(|plan| &plan.id);
     let mut open = control.maintenance.open(operator);
-    open.retain(|it| it.members.iter().any(|member| member.cluster == view.name));
-    open.retain(|it| plan.is_none() || it.plan.as_ref() != plan);
+    open.retain(|maintenance| {
+        maintenance
+            .members
+            .iter()
+            .any(|member| member.cluster == view.name)
+    });
+    open.retain(|maintenance| plan.is_none() || maintenance.plan.as_ref() != plan);
     for maintenance in &mut open {
         maintenance.title = without_cluster(&maintenance.title, view.name.as_str()).to_owned();
     }
@@ -151,11 +156,11 @@ fn without_cluster<'a>(title: &'a str, cluster: &str) -> &'a str {
 /// Removes what the banners of a plan and of `shown` already say.
 fn remove_repetitions(view: &mut ClusterView, shown: &[Maintenance]) {
     let mut reservations = view.maintenance.clone();
-    reservations.retain(|it| shown.iter().any(|other| other.id == it.id));
+    reservations.retain(|reservation| shown.iter().any(|other| other.id == reservation.id));
     view.issues.retain(|issue| match &issue.member {
-        Some(id) if issue.code == IssueCode::MaintenanceOverdue => {
-            !reservations.iter().any(|it| it.member == *id)
-        }
+        Some(id) if issue.code == IssueCode::MaintenanceOverdue => !reservations
+            .iter()
+            .any(|reservation| reservation.member == *id),
         Some(_) => true,
         // Their advice, such as adding a voter, is what the plan does.
         None => !issue.muted,
@@ -163,13 +168,13 @@ fn remove_repetitions(view: &mut ClusterView, shown: &[Maintenance]) {
     let paused = view
         .plan
         .as_mut()
-        .filter(|it| it.state == PlanState::Paused);
+        .filter(|plan| plan.state == PlanState::Paused);
     if let Some(plan) = paused {
         // The banner has the state, and the plan's page says who has paused it.
         plan.waiting_for = plan
             .waiting_for
             .take()
-            .filter(|it| !it.starts_with("Paused by "));
+            .filter(|text| !text.starts_with("Paused by "));
     }
 }
 
@@ -178,7 +183,10 @@ async fn listed_plans(
     operator: &Operator,
 ) -> Result<Vec<ShownPlan>, ControlError> {
     let recent = control.plans.list(operator, None, None, RECENT).await?;
-    let ended = recent.items.into_iter().filter(|it| it.state.is_final());
+    let ended = recent
+        .items
+        .into_iter()
+        .filter(|plan| plan.state.is_final());
     let all = control.plans.open(operator).into_iter().chain(ended);
     Ok(all.map(ShownPlan::row).collect())
 }
@@ -191,7 +199,9 @@ async fn listed_maintenance(
         .maintenance
         .list(operator, None, None, RECENT)
         .await?;
-    let has_ended = |it: &Maintenance| it.state == MaintenanceState::Ended && it.plan.is_none();
+    let has_ended = |maintenance: &Maintenance| {
+        maintenance.state == MaintenanceState::Ended && maintenance.plan.is_none()
+    };
     let mut all = control.maintenance.open(operator);
     all.extend(recent.items.into_iter().filter(has_ended));
     Ok(all)
@@ -201,8 +211,15 @@ async fn listed_maintenance(
 fn open_work(control: &Control, operator: &Operator) -> u32 {
     let maintenance = control.maintenance.open(operator);
     let plans = control.plans.open(operator);
-    let is_step = |it: &Maintenance| plans.iter().any(|plan| it.plan.as_ref() == Some(&plan.id));
-    let maintenance = maintenance.iter().filter(|it| !is_step(it)).count();
+    let is_step = |maintenance: &Maintenance| {
+        plans
+            .iter()
+            .any(|plan| maintenance.plan.as_ref() == Some(&plan.id))
+    };
+    let maintenance = maintenance
+        .iter()
+        .filter(|maintenance| !is_step(maintenance))
+        .count();
     let open = u32::try_from(plans.len() + maintenance);
     open.unwrap_or(u32::MAX)
         .saturating_add(control.changes.running(operator))
@@ -213,7 +230,7 @@ async fn navigation(control: &Control, operator: &Operator) -> Navigation {
     let console = control.monitor.console_issues(operator);
     let of_clusters: usize = rows.iter().map(|row| row.issues.len()).sum();
     let issues = rows.iter().flat_map(|row| &row.issues).chain(&console);
-    let worst = issues.map(|it| it.severity).max();
+    let worst = issues.map(|issue| issue.severity).max();
     Navigation {
         clusters: rows.len(),
         issues: of_clusters + console.len(),
@@ -248,20 +265,37 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
     // The fleet shows the worst issue, and the snapshots page those about snapshots. The worst
     // one about the cluster's own state decides its colour.
     let worst = cluster.issues.first();
-    let decisive = cluster.issues.iter().find(|it| it.code.affects_verdict());
-    row.issues
-        .retain(|it| Some(it) == worst || Some(it) == decisive || is_about_snapshots(it.code));
+    let decisive = cluster
+        .issues
+        .iter()
+        .find(|issue| issue.code.affects_verdict());
+    row.issues.retain(|issue| {
+        Some(issue) == worst || Some(issue) == decisive || is_about_snapshots(issue.code)
+    });
     for issue in &mut row.issues {
         issue.hint = None;
         issue.next_steps.clear();
         issue.restriction = None;
     }
     // The cause instead of its symptom, as in the cluster's banner.
-    let symptom = row.issues.first_mut().filter(|it| it.muted);
+    let symptom = row.issues.first_mut().filter(|issue| issue.muted);
     if let Some((symptom, cause)) = symptom.zip(row.work.take()) {
         symptom.text = cause;
     }
     row
+}
+
+/// Whether the page of snapshots needs issues with this code.
+const fn is_about_snapshots(code: IssueCode) -> bool {
+    matches!(
+        code,
+        IssueCode::SnapshotLate
+            | IssueCode::SnapshotFails
+            | IssueCode::SnapshotSmall
+            | IssueCode::SnapshotLost
+            | IssueCode::RestoreTestFailed
+            | IssueCode::RestoreTestOverdue
+    )
 }
 
 /// A cluster without the figures that change with every poll, which the page of issues does not
@@ -319,8 +353,9 @@ async fn view_of(
 }
 
 fn changes_of_group(changes: Vec<Change>, group: Option<&str>) -> Vec<Change> {
-    let of = changes.into_iter();
-    of.filter(|change| change.group.as_deref() == group)
+    changes
+        .into_iter()
+        .filter(|change| change.group.as_deref() == group)
         .collect()
 }
 

@@ -3,15 +3,17 @@
 use leptos::prelude::*;
 use leptos_router::hooks::use_params_map;
 use quorate_model::{
-    Problem,
+    Level, Problem,
     audit::{Entry, Row},
 };
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use crate::{
-    api::{self, Failure, audit_entry::AuditEntry},
+    api,
+    api::{RequestFailure, audit::AuditEntry},
     base::{change_path, path},
     components::{
+        change_dialog::checks,
         links::{cluster_link, entry_link},
         page_head::PageHead,
         panel::{Panel, text_panel},
@@ -20,12 +22,9 @@ use crate::{
     },
     pages::audit::rows::{means, name, outcome},
     reactive::memo,
-    words::{self as common, audit as words, audit_fields, figures},
+    words as common,
+    words::{audit as words, audit_fields, figures},
 };
-
-pub(crate) mod recorded;
-
-use recorded::{is_nothing, readable};
 
 #[component]
 pub fn AuditEntryPage() -> impl IntoView {
@@ -35,7 +34,7 @@ pub fn AuditEntryPage() -> impl IntoView {
         move || seq.get(),
         |seq| async move {
             match seq.parse() {
-                Ok(seq) => api::audit_entry::entry(seq).await,
+                Ok(seq) => api::audit::entry(seq).await,
                 Err(_) => Err(no_number(&seq)),
             }
         },
@@ -60,11 +59,11 @@ pub fn AuditEntryPage() -> impl IntoView {
     }
 }
 
-fn no_number(seq: &str) -> Failure {
+fn no_number(seq: &str) -> RequestFailure {
     let (title, hint) = words::NO_NUMBER;
     let mut problem = Problem::new(404, "not-found", title, hint);
     problem.detail = Some(seq.to_owned());
-    Failure(problem)
+    RequestFailure(problem)
 }
 
 /// Everything recorded for one entry. A row contains an intent and its outcome; `seq` selects the
@@ -96,7 +95,7 @@ pub fn entry_details(found: &AuditEntry, seq: &str) -> AnyView {
 fn summary(row: &Row, entry: &Entry) -> AnyView {
     let change = entry.change.as_ref();
     let change =
-        change.map(|it| view! { <a href=change_path(&it.0)>{words::ALL_OF_CHANGE}</a> }.into_any());
+        change.map(|id| view! { <a href=change_path(&id.0)>{words::ALL_OF_CHANGE}</a> }.into_any());
     let member = entry.member.as_ref().map(|member| member.0.clone());
     let facts = [
         (words::WHEN, Some(moment_utc(entry.time))),
@@ -121,7 +120,9 @@ fn summary(row: &Row, entry: &Entry) -> AnyView {
 fn technical_details(entry: &Entry) -> AnyView {
     let source = &entry.source;
     let subject = format!("{}/{}", entry.actor.issuer, entry.actor.subject);
-    let clock = entry.clock_synced.map(|it| words::clock(it).to_owned());
+    let clock = entry
+        .clock_synced
+        .map(|is_synced| words::clock(is_synced).to_owned());
     let assurance = source.assurance.map(|how| how.as_str().to_owned());
     let facts = [
         (words::KIND, text(Some(words::kind(entry.kind).to_owned()))),
@@ -187,4 +188,202 @@ fn partner(row: &Row, entry: &Entry) -> Option<AnyView> {
 
 fn recorded(id: &'static str, title: &'static str, value: &Value) -> Option<AnyView> {
     (!is_nothing(value)).then(|| text_panel(id, title, readable(id, value)))
+}
+
+/// Whether there is nothing to show: a sign-in, for example, sends nothing to a cluster.
+fn is_nothing(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::Object(fields) => fields.values().all(is_nothing),
+        Value::Array(items) => items.is_empty(),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => false,
+    }
+}
+
+/// Any value under its recorded name.
+#[must_use]
+fn readable(name: &str, value: &Value) -> AnyView {
+    match value {
+        Value::Array(items) if items.iter().all(|item| plain(name, item).is_some()) => {
+            let items: Vec<_> = items.iter().filter_map(|item| plain(name, item)).collect();
+            items.join(", ").into_any()
+        }
+        Value::Array(items) if let [item] = items.as_slice() => readable(name, item),
+        Value::Array(items) => checked(items)
+            .or_else(|| table(items))
+            .unwrap_or_else(|| list(name, items)),
+        Value::Object(fields) => {
+            let fields: Vec<_> = ordered(fields)
+                .filter(|(_, value)| !is_nothing(value))
+                .map(|(name, value)| {
+                    view! { <div><dt>{audit_fields::field(name)}</dt><dd>{readable(name, value)}</dd></div> }
+                })
+                .collect();
+            view! { <dl class="recorded">{fields}</dl> }.into_any()
+        }
+        _ => {
+            let text = plain(name, value).unwrap_or_default();
+            view! { <span class="recorded-text">{text}</span> }.into_any()
+        }
+    }
+}
+
+/// A value that fits on one line: no list and no table.
+fn plain(name: &str, value: &Value) -> Option<String> {
+    Some(match value {
+        Value::Null => audit_fields::NONE.to_owned(),
+        Value::Bool(true) => audit_fields::YES.to_owned(),
+        Value::Bool(false) => audit_fields::NO.to_owned(),
+        Value::Number(number) => {
+            let figure = number
+                .as_u64()
+                .map_or_else(|| number.to_string(), figures::number);
+            match figures::unit(name) {
+                Some((_, unit)) => format!("{figure} {unit}"),
+                None => figure,
+            }
+        }
+        Value::String(text) if name.ends_with("_at") => moment(text),
+        Value::String(text) if audit_fields::IN_WORDS.contains(&name) => {
+            audit_fields::in_words(text)
+        }
+        Value::String(text) => text.clone(),
+        Value::Array(_) | Value::Object(_) => return None,
+    })
+}
+
+/// To the second, like other timestamps on the page.
+fn moment(text: &str) -> String {
+    match (text.get(..10), text.get(10..11), text.get(11..19)) {
+        (Some(day), Some("T"), Some(clock)) if text.ends_with('Z') => format!("{day} {clock} UTC"),
+        _ => text.to_owned(),
+    }
+}
+
+/// Common fields first, the others in recorded order.
+fn ordered(fields: &Map<String, Value>) -> impl Iterator<Item = (&String, &Value)> {
+    let mut fields: Vec<_> = fields.iter().collect();
+    fields.sort_by_key(|(name, _)| audit_fields::place(name));
+    fields.into_iter()
+}
+
+fn list(name: &str, items: &[Value]) -> AnyView {
+    let items: Vec<_> = items
+        .iter()
+        .map(|item| view! { <li>{readable(name, item)}</li> })
+        .collect();
+    view! { <ul class="recorded-items">{items}</ul> }.into_any()
+}
+
+/// The checks of a change, as its dialog showed them.
+fn checked(items: &[Value]) -> Option<AnyView> {
+    let items: Option<Vec<_>> = items
+        .iter()
+        .map(|item| {
+            let level = match item.get("level")?.as_str()? {
+                "allow" => Level::Allow,
+                "warn" => Level::Warn,
+                "refuse" => Level::Refuse,
+                _ => return None,
+            };
+            Some(checks::line(level, item.get("text")?.as_str()?))
+        })
+        .collect();
+    Some(view! { <ul class="checks">{items?}</ul> }.into_any())
+}
+
+/// A table, if all items have the same keys and no nested values. Empty columns are left out.
+fn table(items: &[Value]) -> Option<AnyView> {
+    let rows: Vec<_> = items.iter().map(Value::as_object).collect::<Option<_>>()?;
+    let first = rows.first()?;
+    let alike = |row: &&Map<String, Value>| {
+        let flat = row.iter().all(|(name, value)| plain(name, value).is_some());
+        flat && row.keys().eq(first.keys())
+    };
+    if !rows.iter().all(alike) {
+        return None;
+    }
+    let columns: Vec<_> = ordered(first)
+        .map(|(name, _)| name)
+        .filter(|name| rows.iter().any(|row| !row[*name].is_null()))
+        .collect();
+    let heads: Vec<_> = columns
+        .iter()
+        .map(|name| view! { <th scope="col">{audit_fields::field(name)}</th> })
+        .collect();
+    let cell = |name: &&String, row: &Map<String, Value>| {
+        let value = plain(name, &row[*name]).unwrap_or_default();
+        view! { <td data-label=audit_fields::field(name)>{value}</td> }
+    };
+    let rows: Vec<_> = rows
+        .iter()
+        .map(|row| {
+            let cells: Vec<_> = columns.iter().map(|name| cell(name, row)).collect();
+            view! { <tr>{cells}</tr> }
+        })
+        .collect();
+    let table = view! {
+        <table class="ledger recorded-table">
+            <thead><tr>{heads}</tr></thead>
+            <tbody>{rows}</tbody>
+        </table>
+    };
+    Some(table.into_any())
+}
+
+#[cfg(all(test, feature = "ssr"))]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::rendered::html;
+
+    fn rendered(value: Value) -> String {
+        html(move || readable("", &value))
+    }
+
+    #[test]
+    fn uniform_items_become_a_table() {
+        let table = rendered(json!([{"id": "node-1", "lag": 0}, {"id": "node-2", "lag": null}]));
+        assert!(table.contains("<table") && table.contains("node-2"));
+        assert!(!rendered(json!([{"id": "node-1"}, {"name": "node-2"}])).contains("<table"));
+    }
+
+    #[test]
+    fn recorded_texts_are_escaped() {
+        let html = rendered(json!({"<b>": "<script>alert(1)</script>"}));
+        assert!(!html.contains("<script") && !html.contains("<b>"));
+    }
+
+    #[test]
+    fn readable_record_labels_fields_and_omits_empty_ones() {
+        let html = rendered(json!({
+            "age_ms": 1234, "leader_status": "agreed", "wanted_role": null,
+            "observed_at": "2026-11-21T22:22:29.110Z", "keep_mb": 5, "something_else": "as_it_is",
+            "members": [{"id": "n1", "state": "in_step", "wanted_role": null},
+                        {"id": "n2", "state": "unknown", "wanted_role": null}],
+        }));
+        for there in [
+            "1,234 ms",
+            "2026-11-21 22:22:29 UTC",
+            "5 MB",
+            "in sync",
+            "Something else",
+            "as_it_is",
+        ] {
+            assert!(html.contains(there), "{there}: {html}");
+        }
+        for absent in ["age_ms", "leader_status", "in_step", "anted role", "_mb"] {
+            assert!(!html.contains(absent), "{absent}: {html}");
+        }
+    }
+
+    #[test]
+    fn recorded_checks_look_like_in_the_dialog() {
+        let check =
+            json!({"axis": "availability", "code": "even", "level": "warn", "text": "Even."});
+        let html = rendered(json!({"checks": [check.clone(), check], "configs": [["n1", "n2"]]}));
+        assert!(html.contains("data-level=\"warn\"") && !html.contains("availability"));
+        assert!(html.contains("n1, n2"));
+    }
 }

@@ -39,13 +39,15 @@ pub fn ChangePage() -> impl IntoView {
     let query = use_query_map();
     let problem = move || query.with(|query| query.get("problem"));
     let title = move || {
-        change.with(|it| {
-            it.as_ref()
-                .map_or_else(|| common::CHANGE.to_owned(), |it| it.title.clone())
+        change.with(|change| {
+            change
+                .as_ref()
+                .map_or_else(|| common::CHANGE.to_owned(), |change| change.title.clone())
         })
     };
-    let sentence_text = move || change.with(|it| it.as_ref().map(sentence).unwrap_or_default());
-    let state = memo(move || change.with(|it| it.as_ref().map(|it| it.state)));
+    let sentence_text =
+        move || change.with(|change| change.as_ref().map(sentence).unwrap_or_default());
+    let state = memo(move || change.with(|change| change.as_ref().map(|change| change.state)));
     view! {
         <PageHead title=Signal::derive(title) sentence=Signal::derive(sentence_text)>
             {move || state.get().map(|state| view! { <ChangeTag state/> })}
@@ -113,7 +115,10 @@ fn request(change: &Change) -> AnyView {
         let took = figures::duration(ended.since(change.created_at));
         view! { {moment_utc(ended)} {format!(", {}", words::after(&took))} }
     });
-    let request = change.approvals.as_ref().and_then(|it| it.seq);
+    let request = change
+        .approvals
+        .as_ref()
+        .and_then(|approvals| approvals.seq);
     let request = request.map(|seq| entry_link(seq, words::request_entry(seq)));
     let intent = change
         .intent_seq

@@ -7,7 +7,8 @@ use leptos_router::hooks::{use_params_map, use_query_map};
 use quorate_model::{Class, GroupRow, GroupsView, HostState, HostView, Timestamp};
 
 use crate::{
-    api::{self, groups::GroupRows},
+    api,
+    api::groups::{GroupRows, GroupsQuery},
     base::{BasePath, cluster_path},
     components::{
         chip::Chip,
@@ -17,27 +18,24 @@ use crate::{
         table::{Column, table},
         tags::{Tag, Tone},
     },
-    live::{Connection, use_live},
+    live::{StreamState, use_live},
     reactive::memo,
     words::{figures::number, groups as words},
 };
-
-pub mod query;
-
-use query::GroupsQuery;
 
 /// The reload interval of the rows.
 const READ_EVERY_MS: i64 = 4_000;
 
 #[component]
 pub fn GroupsPage() -> impl IntoView {
-    let (params, query_map) = (use_params_map(), use_query_map());
+    let params = use_params_map();
+    let query_map = use_query_map();
     let name = memo(move || params.with(|params| params.get("name").unwrap_or_default()));
     let query = memo(move || {
         let text = |of: &str| {
             query_map
                 .with(|map| map.get(of))
-                .filter(|it| !it.trim().is_empty())
+                .filter(|value| !value.trim().is_empty())
         };
         GroupsQuery {
             cluster: name.get(),
@@ -61,7 +59,7 @@ pub fn GroupsPage() -> impl IntoView {
     let sentence = memo(move || summary.with(|(sentence, _)| sentence.clone()));
     // Only while the page is live; otherwise it stays as rendered.
     let reload_tick = memo(move || match live.connection.get() {
-        Connection::Live => live.now.get().unix_ms() / READ_EVERY_MS,
+        StreamState::Live => live.now.get().unix_ms() / READ_EVERY_MS,
         _ => 0,
     });
     let rows = Resource::new(
@@ -196,8 +194,10 @@ pub fn list(query: &GroupsQuery, page: &GroupRows) -> AnyView {
         Column::Number(words::LAG),
         Column::Number(words::UPDATED_AT),
     ];
-    let rows = page.rows.iter();
-    let rows = rows.map(|it| row(&query.cluster, it, page.at));
+    let rows = page
+        .rows
+        .iter()
+        .map(|group| row(&query.cluster, group, page.at));
     let table = table("ledger", words::GROUPS, columns, rows);
     let to = |after: Option<String>| {
         let next = GroupsQuery {

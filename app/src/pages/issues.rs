@@ -8,7 +8,7 @@ use quorate_model::{ClusterName, ClusterSummary, Goal, Issue, NextStep, Permissi
 use crate::{
     base::{cluster_path, path},
     components::{
-        Subject,
+        DialogSubject,
         change_button::change_button,
         links::{cluster_link, recovery_link},
         next_steps::next_steps,
@@ -17,7 +17,7 @@ use crate::{
         states::{ErrorState, LoadingState},
         tags::{Tag, Tone},
     },
-    live::{PageState, emergency_notice, use_live},
+    live::{PageState, ended_emergency_notice, use_live},
     pages::fleet::no_cluster,
     reactive::{memo, reactive_view},
     session::use_session,
@@ -27,7 +27,7 @@ use crate::{
 #[component]
 pub fn IssuesPage() -> impl IntoView {
     let live = use_live();
-    let over = emergency_notice(false);
+    let over = ended_emergency_notice();
     let issues = memo(move || {
         live.state
             .with(|state| issues(&state.fleet, &state.navigation.console))
@@ -71,30 +71,33 @@ struct IssueRow {
 }
 
 fn issues(fleet: &[ClusterSummary], console: &[Issue]) -> Vec<IssueRow> {
-    let all = issues_by_severity(fleet, console).into_iter();
-    all.map(|(name, issue)| {
-        let cluster = fleet
-            .iter()
-            .find(|cluster| Some(&cluster.name) == name.as_ref());
-        IssueRow {
-            cluster: cluster.cloned(),
-            issue,
-        }
-    })
-    .collect()
+    issues_by_severity(fleet, console)
+        .into_iter()
+        .map(|(name, issue)| {
+            let cluster = fleet
+                .iter()
+                .find(|cluster| Some(&cluster.name) == name.as_ref());
+            IssueRow {
+                cluster: cluster.cloned(),
+                issue,
+            }
+        })
+        .collect()
 }
 
 /// How many there are and where, and how many of them are critical.
 fn summary(issues: &[IssueRow]) -> (String, String) {
     let mut affected: Vec<&str> = issues
         .iter()
-        .filter_map(|issue| Some(issue.cluster.as_ref()?.name.as_str()))
+        .filter_map(|row| Some(row.cluster.as_ref()?.name.as_str()))
         .collect();
     affected.sort_unstable();
     affected.dedup();
-    let in_quorate = issues.iter().any(|issue| issue.cluster.is_none());
-    let severities = issues.iter().map(|issue| issue.issue.severity);
-    let critical = severities.filter(|it| *it == Severity::Critical).count();
+    let in_quorate = issues.iter().any(|row| row.cluster.is_none());
+    let severities = issues.iter().map(|row| row.issue.severity);
+    let critical = severities
+        .filter(|severity| *severity == Severity::Critical)
+        .count();
     (
         words::sentence(issues.len(), affected.len(), in_quorate),
         words::critical(critical),
@@ -108,8 +111,8 @@ fn tolerances(fleet: &[ClusterSummary]) -> Tolerances {
         (Some(label), text) => format!("{label} {text}"),
         (None, state) => state,
     };
-    let fleet = fleet.iter();
     fleet
+        .iter()
         .map(|cluster| (cluster.name.clone(), tolerance(cluster)))
         .collect()
 }
@@ -138,7 +141,9 @@ fn item(IssueRow { cluster, issue }: &IssueRow) -> AnyView {
     let start = issue.since;
     let member = issue.member.as_ref().map(|id| {
         let cluster = cluster.as_ref();
-        cluster.map_or(id.as_str(), |it| it.name_of(id)).to_owned()
+        cluster
+            .map_or(id.as_str(), |cluster| cluster.name_of(id))
+            .to_owned()
     });
     let place = match cluster {
         Some(cluster) => cluster_link(&cluster.name),
@@ -159,7 +164,7 @@ fn item(IssueRow { cluster, issue }: &IssueRow) -> AnyView {
                 </p>
             </div>
             <div class="issue-row-actions">
-                {cluster.as_ref().and_then(|it| fix(it, &issue.next_steps, member.as_deref()))}
+                {cluster.as_ref().and_then(|cluster| fix(cluster, &issue.next_steps, member.as_deref()))}
                 {open(cluster.as_ref())}
             </div>
         </li>
@@ -169,14 +174,21 @@ fn item(IssueRow { cluster, issue }: &IssueRow) -> AnyView {
 
 /// The button for the first step that Quorate can make itself.
 fn fix(cluster: &ClusterSummary, steps: &[NextStep], member: Option<&str>) -> Option<AnyView> {
-    let (name, tags) = (&cluster.name, &cluster.tags);
+    let name = &cluster.name;
+    let tags = &cluster.tags;
     if let Some(goal) = steps.iter().find_map(|step| step.plan.clone()) {
         let text = common::plans::goal(&goal);
         if matches!(goal, Goal::Recover { .. }) {
             return Some(recovery_link(name.as_str(), "button button-small", text));
         }
         let label = format!("{text} {}, {name}", member.unwrap_or_default());
-        return Some(change_button(name, tags, Subject::Plan(goal), text, label));
+        return Some(change_button(
+            name,
+            tags,
+            DialogSubject::Plan(goal),
+            text,
+            label,
+        ));
     }
     let action = steps.iter().find_map(|step| step.action.clone())?;
     let verb = common::verb(action.verb());
@@ -188,7 +200,7 @@ fn fix(cluster: &ClusterSummary, steps: &[NextStep], member: Option<&str>) -> Op
     Some(change_button(
         name,
         tags,
-        Subject::Change(action),
+        DialogSubject::Change(action),
         &text,
         label,
     ))

@@ -3,11 +3,12 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::{use_params_map, use_query_map};
-use quorate_model::{Goal, Plan, PlanState};
+use quorate_model::{Goal, Plan, PlanState, RecoveryStep, Task};
 
 use crate::{
-    base::cluster_path,
+    base::{cluster_path, plan_path},
     components::{
+        ask_first::ask_first,
         change_dialog::{checks::checks, progress::notes},
         next_steps::next_steps,
         panel::{Panel, text_panel},
@@ -19,25 +20,29 @@ use crate::{
         timestamp::moment_utc,
     },
     live::{ShownPlan, parsed, use_live},
-    pages::cluster::{action_button::plan_button, live_cluster::LiveCluster},
+    pages::{
+        change::approval::{decision, facts},
+        cluster::{action_button::plan_button, live_cluster::LiveCluster},
+    },
     reactive::{memo, reactive_view},
-    words::{self as common, changes, plans as words},
+    session::use_session,
+    words::{self as common, approval::TITLE, changes, fleet, plans as words},
 };
 
-mod forms;
 #[cfg(all(test, feature = "ssr"))]
 mod tests;
 
 #[component]
 pub fn PlanPage() -> impl IntoView {
     let live = use_live();
-    let (parameters, query) = (use_params_map(), use_query_map());
+    let parameters = use_params_map();
+    let query = use_query_map();
     // The cluster changes more often than its plan.
     let json = memo(move || live.state.with(|state| state.plans.clone()));
     let shown = memo(move || {
         let id = parameters.with(|map| map.get("id")).unwrap_or_default();
         let plans = json.with(|json| parsed::<ShownPlan>(json));
-        plans.into_iter().find(|it| it.plan.id == id)
+        plans.into_iter().find(|shown| shown.plan.id == id)
     });
     let rejection = reactive_view(move || {
         let text = query
@@ -71,15 +76,21 @@ fn head(shown: Memo<Option<ShownPlan>>) -> AnyView {
             .map(|(members, quorum, tone)| ring(&members, &quorum, tone, RingSize::Large))
     });
     let title = memo(move || {
-        let title = shown.with(|it| it.as_ref().map(|it| it.plan.title.clone()));
+        let title = shown.with(|shown| shown.as_ref().map(|shown| shown.plan.title.clone()));
         title.unwrap_or_else(|| common::PLAN.to_owned())
     });
     let sentence =
-        memo(move || shown.with(|it| it.as_ref().map(words::sentence).unwrap_or_default()));
-    let facts = memo(move || shown.with(|it| it.as_ref().map(words::facts).unwrap_or_default()));
-    let controls = reactive_view(move || shown.with(|it| it.as_ref().and_then(forms::controls)));
-    let is_recovery =
-        memo(move || shown.with(|it| it.as_ref().is_some_and(|it| it.plan.recovery.is_some())));
+        memo(move || shown.with(|shown| shown.as_ref().map(words::sentence).unwrap_or_default()));
+    let facts =
+        memo(move || shown.with(|shown| shown.as_ref().map(words::facts).unwrap_or_default()));
+    let controls = reactive_view(move || shown.with(|shown| shown.as_ref().and_then(controls)));
+    let is_recovery = memo(move || {
+        shown.with(|shown| {
+            shown
+                .as_ref()
+                .is_some_and(|shown| shown.plan.recovery.is_some())
+        })
+    });
     let print = reactive_view(move || is_recovery.get().then(print_button));
     view! {
         <header class="head cluster-head">
@@ -113,7 +124,7 @@ fn print_button() -> AnyView {
 fn details(shown: &ShownPlan) -> AnyView {
     let plan = &shown.plan;
     let remains = (!plan.next_steps.is_empty()).then(|| remains(plan));
-    let list = plan_steps(shown, forms::of_current_step(shown));
+    let list = plan_steps(shown, current_step_form(shown));
     let promise = (!plan.state.is_final()).then_some(words::CHECKED_AGAIN);
     let aside = view! { <span class="panel-aside">{promise}</span> }.into_any();
     let steps =
@@ -128,14 +139,17 @@ fn details(shown: &ShownPlan) -> AnyView {
     let remarks =
         (!plan.notes.is_empty()).then(|| text_panel("notes", title, notes("", &plan.notes)));
     let effect = match &plan.recovery {
-        Some(it) => recovery_sources(&it.sources, &it.source, &it.basis, |source| {
-            source.name.clone().into_any()
-        }),
+        Some(recovery) => recovery_sources(
+            &recovery.sources,
+            &recovery.source,
+            &recovery.basis,
+            |source| source.name.clone().into_any(),
+        ),
         None => text_panel("before-after", changes::BEFORE_AND_AFTER, plan_effect(plan)),
     };
     view! {
         {remains}
-        {forms::approval(shown)}
+        {approval(shown)}
         <div class="columns plan-columns">
             <div>{steps} {warnings}</div>
             <div>{effect} {remarks} {request(plan)}</div>
@@ -197,4 +211,111 @@ fn request(plan: &Plan) -> AnyView {
         .collect();
     view! { <Panel id="request" title=changes::REQUEST><dl class="facts">{rows}</dl></Panel> }
         .into_any()
+}
+
+/// Start, pause or resume, and cancel. Once the plan has ended, work goes on at its cluster.
+fn controls(shown: &ShownPlan) -> Option<AnyView> {
+    let first = match shown.plan.state {
+        PlanState::Running | PlanState::Waiting => Some(button("pause", words::PAUSE)),
+        PlanState::Paused => Some(button("resume", words::RESUME)),
+        PlanState::AwaitingApproval => None,
+        PlanState::Proposed => Some(start_button()),
+        PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled | PlanState::Denied => {
+            let href = cluster_path(shown.plan.cluster.as_str());
+            return Some(view! { <a class="button" href=href>{fleet::OPEN}</a> }.into_any());
+        }
+    };
+    if !shown.can_control {
+        return Some(view! { <p class="why act-why">{words::WHY_ROLE}</p> }.into_any());
+    }
+    let cancel = if shown.plan.state == PlanState::Proposed {
+        button("cancel", words::DISMISS)
+    } else {
+        let confirm = button("cancel", words::CANCEL);
+        ask_first(words::CANCEL, words::CANCEL_EFFECT, confirm)
+    };
+    let buttons = view! { {first} {cancel} };
+    Some(form(shown, "head-actions", buttons.into_any()))
+}
+
+/// For a current step that needs a file, or that a person can confirm.
+fn current_step_form(shown: &ShownPlan) -> Option<AnyView> {
+    let (_, step) = shown.current().filter(|_| shown.can_control)?;
+    let (class, hint) = match step.task {
+        Task::Recover {
+            step: RecoveryStep::Upload,
+            ..
+        } => return Some(upload(&shown.plan.id)),
+        _ if step.needs_confirmation => ("button button-primary", words::CONFIRM_NEEDED),
+        Task::Restart | Task::StopNode => ("button", words::CONFIRM_OPTIONAL),
+        Task::Recover { step, .. } if step.can_be_confirmed() => {
+            ("button", words::CONFIRM_OPTIONAL)
+        }
+        _ => return None,
+    };
+    let fields = view! {
+        <button class=class type="submit" name="decision" value="confirm">{words::CONFIRM}</button>
+        <span class="hint">{hint}</span>
+    };
+    Some(form(shown, "plan-confirm", fields.into_any()))
+}
+
+fn upload(plan: &str) -> AnyView {
+    let action = format!("{}/snapshot", plan_path(plan));
+    view! {
+        <form class="plan-confirm" method="post" action=action enctype="multipart/form-data">
+            <label class="field-label" for="snapshot">{words::SNAPSHOT_FILE}</label>
+            <input id="snapshot" name="snapshot" type="file" required=true/>
+            <button class="button button-primary" type="submit">{words::UPLOAD}</button>
+        </form>
+    }
+    .into_any()
+}
+
+/// `None` for a plan without approvals.
+fn approval(shown: &ShownPlan) -> Option<AnyView> {
+    let plan = &shown.plan;
+    let approvals = plan.approvals.as_ref()?;
+    let is_waiting = plan.state == PlanState::AwaitingApproval;
+    let decide = use_session().filter(|_| is_waiting).map(|session| {
+        let by = plan.actor();
+        let is_own = by.is_some_and(|by| by.subject == session.subject);
+        let fields = decision(approvals, &plan.cluster, is_own, &session);
+        fields.map_or_else(
+            |why| why,
+            |fields| form(shown, "stacked-form panel-body", fields),
+        )
+    });
+    let given = facts(approvals, is_waiting);
+    Some(view! { <Panel id="approval" title=TITLE>{given} {decide}</Panel> }.into_any())
+}
+
+fn start_button() -> AnyView {
+    view! {
+        <button class="button button-primary" type="submit" name="decision" value="start">{words::START_PROPOSED}</button>
+    }
+    .into_any()
+}
+
+fn button(value: &'static str, label: &'static str) -> AnyView {
+    view! { <button class="button" type="submit" name="decision" value=value>{label}</button> }
+        .into_any()
+}
+
+/// With the digest and the step that the page shows: a decision is valid only for them.
+fn form(shown: &ShownPlan, class: &'static str, fields: AnyView) -> AnyView {
+    let action = format!("{}/decision", plan_path(&shown.plan.id));
+    let digest = shown.plan.digest.clone();
+    let step = shown
+        .current()
+        .map_or(shown.step_count, |(at, _)| at + 1)
+        .to_string();
+    view! {
+        <form class=class method="post" action=action>
+            <input type="hidden" name="digest" value=digest/>
+            <input type="hidden" name="step" value=step/>
+            {fields}
+        </form>
+    }
+    .into_any()
 }

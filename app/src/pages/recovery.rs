@@ -100,7 +100,8 @@ impl RecoveryPage {
     /// The whole document.
     #[must_use]
     pub fn render(&self, frame: &Frame) -> String {
-        let (title, script) = (words::title(&self.place()), include_str!("recovery.js"));
+        let title = words::title(&self.place());
+        let script = include_str!("recovery.js");
         static_page::page(frame, &title, Some(script), || self.body())
     }
 
@@ -149,7 +150,8 @@ impl RecoveryPage {
     }
 
     fn head(&self) -> AnyView {
-        let (place, sentence) = (self.place(), self.options.text.clone());
+        let place = self.place();
+        let sentence = self.options.text.clone();
         let print = self.plan().map(|_| {
             view! { <button type="button" id="print" class="button needs-script">{plans::PRINT}</button> }
         });
@@ -171,7 +173,8 @@ impl RecoveryPage {
 
     /// Links that choose a source, and for a snapshot the machines to put it on.
     fn sources(&self) -> AnyView {
-        let (options, place) = (&self.options, self.place());
+        let options = &self.options;
+        let place = self.place();
         let recovery = self.plan().and_then(|shown| shown.plan.recovery.as_deref());
         let chosen = match recovery {
             Some(recovery) => &recovery.source,
@@ -201,7 +204,8 @@ impl RecoveryPage {
     }
 
     fn machines(&self, source: &str, is_member: bool) -> AnyView {
-        let (source, with) = (source.to_owned(), &self.query.with);
+        let source = source.to_owned();
+        let with = &self.query.with;
         let (parameter, label, hint) = if is_member {
             ("from", words::NEW_ADDRESS, words::NEW_ADDRESS_HINT)
         } else {
@@ -234,7 +238,10 @@ impl RecoveryPage {
             Some(RecoveryMethod::Restore) => words::RESTORE,
             _ => words::START,
         };
-        let refusal = plan.checks.iter().find(|it| it.level == Level::Refuse);
+        let refusal = plan
+            .checks
+            .iter()
+            .find(|check| check.level == Level::Refuse);
         let why = refusal.map(|check| check.text.clone());
         let why = why.or_else(|| (!shown.can_control).then(|| words::WHY_ROLE.to_owned()));
         let content = match why {
@@ -253,7 +260,8 @@ impl RecoveryPage {
     fn form(&self, plan: &Plan, label: &'static str) -> AnyView {
         let empty = StartForm::default();
         let typed = self.rejected.as_ref().map_or(&empty, |(form, _)| form);
-        let (reason, ticket) = (&typed.reason, &typed.ticket);
+        let reason = &typed.reason;
+        let ticket = &typed.ticket;
         let name = actions::type_the_name(&self.cluster);
         let fields = vec![
             field(
@@ -277,7 +285,7 @@ impl RecoveryPage {
         let approvals = plan
             .needs_approval
             .as_ref()
-            .map(|it| actions::needs_approvals(it.needed));
+            .map(|approval| actions::needs_approvals(approval.needed));
         view! {
             <form class="stacked-form" method="post" action=action>
                 <input type="hidden" name="digest" value=digest/>
@@ -305,7 +313,8 @@ fn runbook(shown: &ShownPlan) -> AnyView {
 }
 
 fn open_plan(plan: &Plan) -> AnyView {
-    let (title, href) = (plan.title.clone(), plan_path(&plan.id));
+    let title = plan.title.clone();
+    let href = plan_path(&plan.id);
     view! {
         <div class="banner running">
             <div class="issue-text"><p class="issue-title">{title}</p> <p>{plans::IS_OPEN}</p></div>

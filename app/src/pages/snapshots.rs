@@ -86,57 +86,60 @@ pub fn SnapshotsPage() -> impl IntoView {
 
 /// What the page needs to know about a cluster. Permissions depend on its tags.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Cluster {
+struct ListedCluster {
     name: ClusterName,
     tags: Vec<String>,
     /// The most urgent issue about its snapshots.
-    problem: Option<IssueCode>,
+    issue: Option<IssueCode>,
 }
 
-fn clusters(fleet: &[ClusterSummary]) -> Vec<Cluster> {
+fn clusters(fleet: &[ClusterSummary]) -> Vec<ListedCluster> {
     let clusters = fleet.iter().map(|cluster| {
         let mut codes = cluster.issues.iter().map(|issue| issue.code);
-        Cluster {
+        ListedCluster {
             name: cluster.name.clone(),
             tags: cluster.tags.clone(),
-            problem: codes.find(|code| problem_tag(*code).is_some()),
+            issue: codes.find(|code| issue_tag(*code).is_some()),
         }
     });
     clusters.collect()
 }
 
-/// Whether the page needs issues with this code.
-#[cfg(feature = "ssr")]
-pub(crate) const fn is_about_snapshots(code: IssueCode) -> bool {
-    problem_tag(code).is_some() || restore_tests::is_issue(code)
-}
-
-const fn problem_tag(code: IssueCode) -> Option<(Tone, &'static str)> {
+/// The page receives only the codes that `live::content::is_about_snapshots` lists.
+const fn issue_tag(code: IssueCode) -> Option<TagLabel> {
     match code {
-        IssueCode::SnapshotLate => Some((Tone::Warn, words::LATE)),
-        IssueCode::SnapshotFails => Some((Tone::Bad, words::FAILED)),
-        IssueCode::SnapshotSmall => Some((Tone::Bad, words::SMALL)),
-        IssueCode::SnapshotLost => Some((Tone::Bad, words::LOST)),
+        IssueCode::SnapshotLate => Some(TagLabel::new(Tone::Warn, words::LATE)),
+        IssueCode::SnapshotFails => Some(TagLabel::new(Tone::Bad, words::FAILED)),
+        IssueCode::SnapshotSmall => Some(TagLabel::new(Tone::Bad, words::SMALL)),
+        IssueCode::SnapshotLost => Some(TagLabel::new(Tone::Bad, words::LOST)),
         _ => None,
     }
 }
 
 /// The newest snapshot of a cluster; `snapshots` are ordered by time, newest first.
 fn newest<'a>(snapshots: &'a [SnapshotRow], cluster: &ClusterName) -> Option<&'a SnapshotRow> {
-    snapshots.iter().find(|it| it.cluster == *cluster)
+    snapshots
+        .iter()
+        .find(|snapshot| snapshot.cluster == *cluster)
 }
 
-fn sentence(clusters: &[Cluster], overview: &SnapshotOverview) -> (String, String) {
-    let (snapshots, tests) = (&overview.snapshots, &overview.restore_tests);
+fn sentence(clusters: &[ListedCluster], overview: &SnapshotOverview) -> (String, String) {
+    let snapshots = &overview.snapshots;
+    let tests = &overview.restore_tests;
     let names = clusters.iter().map(|cluster| &cluster.name);
     let missing: Vec<&str> = names
         .filter(|name| newest(snapshots, name).is_none())
         .map(ClusterName::as_str)
         .collect();
     let with = |code: IssueCode| {
-        let clusters = clusters.iter().filter(|it| it.problem == Some(code));
-        let label = problem_tag(code).map_or("", |(_, label)| label);
-        (label, clusters.map(|it| it.name.as_str()).collect())
+        let clusters = clusters
+            .iter()
+            .filter(|cluster| cluster.issue == Some(code));
+        let label = issue_tag(code).map_or("", |label| label.text);
+        (
+            label,
+            clusters.map(|cluster| cluster.name.as_str()).collect(),
+        )
     };
     let codes = [
         IssueCode::SnapshotLate,
@@ -144,26 +147,26 @@ fn sentence(clusters: &[Cluster], overview: &SnapshotOverview) -> (String, Strin
         IssueCode::SnapshotSmall,
         IssueCode::SnapshotLost,
     ];
-    let mut problems: Vec<(&str, Vec<&str>)> = codes.map(with).into();
+    let mut issues: Vec<(&str, Vec<&str>)> = codes.map(with).into();
     let (mut statement, rest) = words::sentence(clusters.len(), &missing);
-    problems.extend(restore_tests::problems(tests));
+    issues.extend(restore_tests::clusters_by_issue(tests));
     // Without any test, nothing is known about restores.
     if tests.iter().any(|test| test.at.is_some()) {
-        let is_restorable = |cluster: &&Cluster| {
+        let is_restorable = |cluster: &&ListedCluster| {
             let state = restore_tests::of(tests, &cluster.name).map(|test| test.state);
             state == Some(RestoreState::Passed)
-                && cluster.problem.is_none()
+                && cluster.issue.is_none()
                 && !missing.contains(&cluster.name.as_str())
         };
         let restorable = clusters.iter().filter(is_restorable).count();
         statement = words::restorable(restorable, clusters.len());
     }
-    let problems = words::problems(&problems);
-    (statement, format!("{rest} {problems}").trim().to_owned())
+    let issues = words::issues(&issues);
+    (statement, format!("{rest} {issues}").trim().to_owned())
 }
 
 /// `only` is the cluster to which the older snapshots and the restore test are limited.
-fn lists(clusters: &[Cluster], overview: &SnapshotOverview, only: Option<String>) -> AnyView {
+fn lists(clusters: &[ListedCluster], overview: &SnapshotOverview, only: Option<String>) -> AnyView {
     let snapshots = &overview.snapshots;
     let first = snapshots
         .is_empty()
@@ -202,7 +205,8 @@ fn lists(clusters: &[Cluster], overview: &SnapshotOverview, only: Option<String>
 }
 
 fn with_command(text: &str, command: &str) -> AnyView {
-    let (text, command) = (text.to_owned(), command.to_owned());
+    let text = text.to_owned();
+    let command = command.to_owned();
     view! { <p class="panel-body">{text} <code class="step-command">{command}</code></p> }
         .into_any()
 }
@@ -215,7 +219,7 @@ fn older_path(cluster: Option<String>, after: Option<String>) -> String {
     with_query(&path("/snapshots"), &pairs) + "#older"
 }
 
-fn newest_table(clusters: &[Cluster], overview: &SnapshotOverview) -> AnyView {
+fn newest_table(clusters: &[ListedCluster], overview: &SnapshotOverview) -> AnyView {
     let columns = [
         Column::Text(words::CLUSTER),
         Column::Text(words::TAKEN),
@@ -231,22 +235,23 @@ fn newest_table(clusters: &[Cluster], overview: &SnapshotOverview) -> AnyView {
     let rows = clusters.iter().map(|cluster| {
         let name = &cluster.name;
         let snapshot = newest(&overview.snapshots, name);
-        let (link, actions) = (cluster_link(name), buttons::of_cluster(cluster, snapshot));
+        let link = cluster_link(name);
+        let actions = buttons::of_cluster(cluster, snapshot);
         let test = restore_tests::of(&overview.restore_tests, name);
         let test = test.map(restore_tests::cell).into_any();
-        let problem = cluster.problem.and_then(problem_tag);
+        let issue = cluster.issue.and_then(issue_tag);
         let next = next_run(overview, name).map(moment).into_any();
         match snapshot {
             Some(snapshot) => {
                 let [taken, size, stored, check] = details(snapshot);
-                let check = problem.map_or(check, tag);
-                let tone = problem.map_or(Tone::Plain, |(tone, _)| tone);
+                let check = issue.map_or(check, tag);
+                let tone = issue.map_or(Tone::Plain, |label| label.tone);
                 let trend = trend(overview, name, tone);
                 [link, taken, size, trend, stored, check, test, next, actions]
             }
             None => {
-                let never = tag((Tone::Warn, words::NEVER));
-                let check = problem.map(tag).into_any();
+                let never = tag(TagLabel::new(Tone::Warn, words::NEVER));
+                let check = issue.map(tag).into_any();
                 let [size, trend, stored] = std::array::from_fn(|_| ().into_any());
                 [link, never, size, trend, stored, check, test, next, actions]
             }
@@ -255,8 +260,21 @@ fn newest_table(clusters: &[Cluster], overview: &SnapshotOverview) -> AnyView {
     table("ledger snapshots", words::NEWEST, columns, rows)
 }
 
-fn tag((tone, text): (Tone, &'static str)) -> AnyView {
-    view! { <Tag tone text/> }.into_any()
+/// The colour and the text of a tag.
+#[derive(Clone, Copy)]
+struct TagLabel {
+    tone: Tone,
+    text: &'static str,
+}
+
+impl TagLabel {
+    const fn new(tone: Tone, text: &'static str) -> Self {
+        Self { tone, text }
+    }
+}
+
+fn tag(label: TagLabel) -> AnyView {
+    view! { <Tag tone=label.tone text=label.text/> }.into_any()
 }
 
 /// The sizes of the last snapshots of a cluster, as a link to its older snapshots.
@@ -274,12 +292,16 @@ fn trend(overview: &SnapshotOverview, cluster: &ClusterName, tone: Tone) -> AnyV
 }
 
 fn next_run(overview: &SnapshotOverview, cluster: &ClusterName) -> Option<Timestamp> {
-    let schedules = overview.schedules.iter();
-    let covering = schedules.filter(|it| it.clusters.iter().any(|it| it.name == *cluster));
+    let covering = overview.schedules.iter().filter(|schedule| {
+        schedule
+            .clusters
+            .iter()
+            .any(|scheduled| scheduled.name == *cluster)
+    });
     covering.filter_map(|schedule| schedule.next).min()
 }
 
-fn older_panel(clusters: &[Cluster], snapshots: &[&SnapshotRow]) -> AnyView {
+fn older_panel(clusters: &[ListedCluster], snapshots: &[&SnapshotRow]) -> AnyView {
     let columns = [
         Column::Text(words::CLUSTER),
         Column::Text(words::TAKEN),
@@ -290,8 +312,9 @@ fn older_panel(clusters: &[Cluster], snapshots: &[&SnapshotRow]) -> AnyView {
         Column::Text(words::FILE),
     ];
     let rows = snapshots.iter().map(|snapshot| {
-        let mut clusters = clusters.iter();
-        let cluster = clusters.find(|cluster| cluster.name == snapshot.cluster);
+        let cluster = clusters
+            .iter()
+            .find(|cluster| cluster.name == snapshot.cluster);
         let tags = cluster.map_or(&[][..], |cluster| &cluster.tags);
         let [taken, size, stored, check] = details(snapshot);
         let state = snapshot.restore_state;
@@ -334,12 +357,12 @@ fn with_age(content: AnyView, at: Timestamp) -> AnyView {
 /// Time, size, place and check.
 fn details(snapshot: &SnapshotRow) -> [AnyView; 4] {
     let check = match snapshot.check {
-        SnapshotCheck::Verified => (Tone::Ok, words::VERIFIED),
-        SnapshotCheck::InCluster => (Tone::Plain, words::NOT_VERIFIED),
-        SnapshotCheck::Unread => (Tone::Plain, words::SIGNED),
-        SnapshotCheck::Held => (Tone::Plain, words::HELD),
-        SnapshotCheck::Foreign => (Tone::Warn, words::FOREIGN),
-        SnapshotCheck::Lost => (Tone::Bad, words::LOST),
+        SnapshotCheck::Verified => TagLabel::new(Tone::Ok, words::VERIFIED),
+        SnapshotCheck::InCluster => TagLabel::new(Tone::Plain, words::NOT_VERIFIED),
+        SnapshotCheck::Unread => TagLabel::new(Tone::Plain, words::SIGNED),
+        SnapshotCheck::Held => TagLabel::new(Tone::Plain, words::HELD),
+        SnapshotCheck::Foreign => TagLabel::new(Tone::Warn, words::FOREIGN),
+        SnapshotCheck::Lost => TagLabel::new(Tone::Bad, words::LOST),
     };
     let place = match snapshot.check {
         SnapshotCheck::InCluster => words::IN_THE_CLUSTER.to_owned(),

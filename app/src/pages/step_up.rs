@@ -16,7 +16,7 @@ use crate::{
 pub const SCRIPT: &str = include_str!("passkey.js");
 
 /// The content of the page.
-pub struct Question<'a> {
+pub struct StepUpPrompt<'a> {
     pub id: &'a str,
     pub asked: &'a StepUpChallenge,
     /// Set if a passkey can be used.
@@ -28,12 +28,12 @@ pub struct Question<'a> {
 }
 
 #[must_use]
-pub fn question(frame: &Frame, question: &Question<'_>) -> String {
+pub fn question(frame: &Frame, question: &StepUpPrompt<'_>) -> String {
     let script = question.challenge.map(|_| SCRIPT);
     page(frame, words::TITLE, script, || asked(question))
 }
 
-fn asked(question: &Question<'_>) -> AnyView {
+fn asked(question: &StepUpPrompt<'_>) -> AnyView {
     let action = &question.asked.protected_action;
     let url = path(&format!("/step-up/{}", segment(question.id)));
     let ways: Vec<AnyView> = question
@@ -67,8 +67,9 @@ fn asked(question: &Question<'_>) -> AnyView {
 }
 
 fn steps(action: &ProtectedAction) -> Option<AnyView> {
-    let steps = action.steps().iter();
-    let steps: Vec<_> = steps
+    let steps: Vec<_> = action
+        .steps()
+        .iter()
         .map(|step| view! { <li>{step.clone()}</li> })
         .collect();
     (!steps.is_empty()).then(|| view! { <ol class="sign-in-steps">{steps}</ol> }.into_any())
@@ -265,7 +266,7 @@ mod tests {
         };
         question(
             &frame(),
-            &Question {
+            &StepUpPrompt {
                 id: "a/b",
                 asked: &asked,
                 challenge,

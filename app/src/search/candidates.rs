@@ -7,12 +7,13 @@ use quorate_model::{
 };
 
 use crate::{
-    api::palette::{Destination, PaletteEntry},
     base::{cluster_path, path, recovery_path, with_query},
-    components::Subject,
+    components::DialogSubject,
     pages::cluster::{action_button::action, menu::goals},
+    palette_entry::{PaletteDestination, PaletteEntry},
     theme::Theme,
-    words::{self as common, search as words},
+    words as common,
+    words::{search as words, search::ActionScope},
 };
 
 /// In the order that breaks a tie: places first, then actions.
@@ -28,7 +29,7 @@ pub enum Category {
     Setting,
 }
 
-pub struct Candidate {
+pub struct SearchCandidate {
     pub entry: PaletteEntry,
     pub category: Category,
     /// What it is found by in addition to its label, separated by blanks.
@@ -36,8 +37,13 @@ pub struct Candidate {
     pub cluster: Option<ClusterName>,
 }
 
-impl Candidate {
-    fn new(category: Category, label: &str, keywords: &str, destination: Destination) -> Self {
+impl SearchCandidate {
+    fn new(
+        category: Category,
+        label: &str,
+        keywords: &str,
+        destination: PaletteDestination,
+    ) -> Self {
         let kind = match category {
             Category::Page | Category::Section => words::PAGE,
             Category::Cluster => words::CLUSTER,
@@ -63,28 +69,28 @@ impl Candidate {
     }
 }
 
-pub fn all(grants: &[Grant], views: &[ClusterView]) -> Vec<Candidate> {
+pub fn all(grants: &[Grant], views: &[ClusterView]) -> Vec<SearchCandidate> {
     let mut all = pages(grants);
     for view in views {
-        let cluster = Cluster { grants, view };
+        let cluster = SearchedCluster { grants, view };
         let mut own = cluster.itself();
         for member in &view.members {
             own.extend(cluster.member(member));
         }
         own.extend(cluster.hosts());
-        all.extend(own.into_iter().map(|candidate| Candidate {
+        all.extend(own.into_iter().map(|candidate| SearchCandidate {
             cluster: Some(view.name.clone()),
             ..candidate
         }));
     }
     all.extend(Theme::ALL.map(|theme| {
         let (label, keywords) = words::theme(theme);
-        let destination = Destination::Theme(theme);
-        Candidate::new(Category::Setting, label, keywords, destination)
+        let destination = PaletteDestination::Theme(theme);
+        SearchCandidate::new(Category::Setting, label, keywords, destination)
     }));
     let (label, keywords) = words::SHORTCUTS;
-    let destination = Destination::Shortcuts;
-    all.push(Candidate::new(
+    let destination = PaletteDestination::Shortcuts;
+    all.push(SearchCandidate::new(
         Category::Setting,
         label,
         keywords,
@@ -93,7 +99,7 @@ pub fn all(grants: &[Grant], views: &[ClusterView]) -> Vec<Candidate> {
     all
 }
 
-fn pages(grants: &[Grant]) -> Vec<Candidate> {
+fn pages(grants: &[Grant]) -> Vec<SearchCandidate> {
     use Category::{Page, Section};
     use Permission::{Administer, ReadAudit};
     let pages = [
@@ -120,28 +126,38 @@ fn pages(grants: &[Grant]) -> Vec<Candidate> {
     ];
     pages
         .into_iter()
-        .filter(|(.., needed)| needed.is_none_or(|it| permission::allows(grants, it, None)))
+        .filter(|(.., needed)| needed.is_none_or(|needed| permission::allows(grants, needed, None)))
         .map(|(category, to, (label, keywords), _)| {
-            Candidate::new(category, label, keywords, Destination::Page(path(to)))
+            SearchCandidate::new(
+                category,
+                label,
+                keywords,
+                PaletteDestination::Page(path(to)),
+            )
         })
         .collect()
 }
 
 /// A cluster, and the grants of the user who searches it.
-struct Cluster<'a> {
+struct SearchedCluster<'a> {
     grants: &'a [Grant],
     view: &'a ClusterView,
 }
 
-impl Cluster<'_> {
+impl SearchedCluster<'_> {
     /// The cluster, and the actions on all of it.
-    fn itself(&self) -> Vec<Candidate> {
-        let (view, name) = (self.view, self.view.name.as_str());
+    fn itself(&self) -> Vec<SearchCandidate> {
+        let view = self.view;
+        let name = self.view.name.as_str();
         let keywords = format!("{} {}", view.title, view.tags.join(" "));
-        let page = Destination::Page(cluster_path(name));
-        let cluster = Candidate::new(Category::Cluster, name, &keywords, page);
+        let page = PaletteDestination::Page(cluster_path(name));
+        let cluster = SearchCandidate::new(Category::Cluster, name, &keywords, page);
         let mut all = vec![cluster.with_detail(words::detail(&[&view.title, &view.sentence]))];
-        all.extend(view.actions.iter().filter_map(|it| self.change(it, None)));
+        all.extend(
+            view.actions
+                .iter()
+                .filter_map(|verdict| self.change(verdict, None)),
+        );
         all.push(self.maintenance(None));
         all.extend(goals(view).into_iter().map(|goal| self.plan(goal, None)));
         all.push(self.recovery());
@@ -149,15 +165,17 @@ impl Cluster<'_> {
     }
 
     /// Everyone who sees the cluster may read this page. It shows what prevents a recovery.
-    fn recovery(&self) -> Candidate {
-        let (label, keywords) = words::change(Verb::Recover, self.view.name.as_str(), false);
-        let page = Destination::ServerPage(recovery_path(&self.view.place(), &[]));
-        Candidate::new(Category::ClusterAction, &label, keywords, page)
+    fn recovery(&self) -> SearchCandidate {
+        let (label, keywords) =
+            words::change(Verb::Recover, self.view.name.as_str(), ActionScope::Cluster);
+        let page = PaletteDestination::ServerPage(recovery_path(&self.view.place(), &[]));
+        SearchCandidate::new(Category::ClusterAction, &label, keywords, page)
     }
 
     /// The member, and the actions on it.
-    fn member(&self, member: &MemberView) -> Vec<Candidate> {
-        let (view, name) = (self.view, self.view.name.as_str());
+    fn member(&self, member: &MemberView) -> Vec<SearchCandidate> {
+        let view = self.view;
+        let name = self.view.name.as_str();
         let api_address = member.api_address.as_deref().unwrap_or_default();
         let keywords = format!("{name} {} {api_address} {}", member.address, member.name);
         let page = with_query(&cluster_path(name), &[("member", member.id.to_string())]);
@@ -166,11 +184,11 @@ impl Cluster<'_> {
         } else {
             common::role(member.role)
         };
-        let place = Candidate::new(
+        let place = SearchCandidate::new(
             Category::Member,
             member.label(),
             &keywords,
-            Destination::Page(page),
+            PaletteDestination::Page(page),
         );
         let mut all = vec![place.with_detail(words::detail(&[name, role, &member.address]))];
         let target = Some(Target {
@@ -179,10 +197,11 @@ impl Cluster<'_> {
             address: &member.address,
         });
         // Moving leadership away from the leader is among the actions of the cluster.
-        let verdicts = member.actions.iter();
-        let verdicts =
-            verdicts.filter(|it| it.action != Verb::Transfer || !view.is_led_by(&member.id));
-        all.extend(verdicts.filter_map(|it| self.change(it, target)));
+        let verdicts = member
+            .actions
+            .iter()
+            .filter(|verdict| verdict.action != Verb::Transfer || !view.is_led_by(&member.id));
+        all.extend(verdicts.filter_map(|verdict| self.change(verdict, target)));
         all.push(self.maintenance(target));
         let replace = Goal::Replace {
             member: member.id.to_string(),
@@ -193,13 +212,13 @@ impl Cluster<'_> {
     }
 
     /// The hosts of a program with many groups, and their maintenance.
-    fn hosts(&self) -> Vec<Candidate> {
+    fn hosts(&self) -> Vec<SearchCandidate> {
         let name = self.view.name.as_str();
         let mut all = Vec::new();
         for host in self.view.groups.iter().flat_map(|groups| &groups.hosts) {
             let keywords = format!("{name} {}", host.address);
-            let page = Destination::Page(cluster_path(name));
-            let place = Candidate::new(Category::Member, host.id.as_str(), &keywords, page);
+            let page = PaletteDestination::Page(cluster_path(name));
+            let place = SearchCandidate::new(Category::Member, host.id.as_str(), &keywords, page);
             all.push(place.with_detail(words::detail(&[name, &host.address])));
             all.push(self.maintenance(Some(Target {
                 id: &host.id,
@@ -210,44 +229,49 @@ impl Cluster<'_> {
         all
     }
 
-    fn change(&self, verdict: &ActionVerdict, target: Option<Target<'_>>) -> Option<Candidate> {
+    fn change(
+        &self,
+        verdict: &ActionVerdict,
+        target: Option<Target<'_>>,
+    ) -> Option<SearchCandidate> {
         let verb = verdict.action;
-        let subject = Subject::Change(action(verb, target.map(|it| it.id), false)?);
+        let subject = DialogSubject::Change(action(verb, target.map(|member| member.id), false)?);
         let by_rules = verdict
             .text
             .clone()
             .filter(|_| verdict.verdict == Level::Refuse);
         let refusal = self.missing(Permission::Act(verb)).or(by_rules);
-        let text = words::change(verb, self.name_of(target), target.is_some());
-        Some(self.dialog(text, subject, target, refusal))
+        let (label, synonyms) = words::change(verb, self.name_of(target), scope(target));
+        Some(self.dialog(&label, synonyms, subject, target, refusal))
     }
 
-    fn maintenance(&self, target: Option<Target<'_>>) -> Candidate {
-        let subject = Subject::Maintenance(target.map(|it| it.id.clone()));
+    fn maintenance(&self, target: Option<Target<'_>>) -> SearchCandidate {
+        let subject = DialogSubject::Maintenance(target.map(|member| member.id.clone()));
         let refusal = self.missing(Permission::Maintain);
-        let text = words::maintenance(self.name_of(target));
-        self.dialog(text, subject, target, refusal)
+        let (label, synonyms) = words::maintenance(self.name_of(target));
+        self.dialog(&label, synonyms, subject, target, refusal)
     }
 
     /// Only its preview knows the steps of a plan, so the dialog has the other refusals.
-    fn plan(&self, goal: Goal, target: Option<Target<'_>>) -> Candidate {
+    fn plan(&self, goal: Goal, target: Option<Target<'_>>) -> SearchCandidate {
         let least = match goal {
             Goal::Replace { .. } | Goal::Evacuate { .. } => Verb::Remove,
             _ => Verb::Transfer,
         };
         let refusal = self.missing(Permission::Act(least));
         let refusal = refusal.or_else(|| self.view.read_only.then(text::read_only));
-        let text = words::plan(&goal, self.name_of(target), target.is_some());
-        self.dialog(text, Subject::Plan(goal), target, refusal)
+        let (label, synonyms) = words::plan(&goal, self.name_of(target), scope(target));
+        self.dialog(&label, synonyms, DialogSubject::Plan(goal), target, refusal)
     }
 
     fn dialog(
         &self,
-        (label, synonyms): (String, &str),
-        subject: Subject,
+        label: &str,
+        synonyms: &str,
+        subject: DialogSubject,
         target: Option<Target<'_>>,
         refusal: Option<String>,
-    ) -> Candidate {
+    ) -> SearchCandidate {
         let name = self.view.name.as_str();
         // The label of an action on a member does not name the cluster.
         let (category, place, address) = match target {
@@ -255,12 +279,12 @@ impl Cluster<'_> {
             None => (Category::ClusterAction, "", ""),
         };
         let destination = match refusal {
-            Some(_) => Destination::Refused,
-            None => Destination::Dialog(name.to_owned(), subject),
+            Some(_) => PaletteDestination::Refused,
+            None => PaletteDestination::Dialog(name.to_owned(), subject),
         };
         let keywords = format!("{synonyms} {place} {address}");
         let detail = words::detail(&[place, refusal.as_deref().unwrap_or_default()]);
-        Candidate::new(category, &label, &keywords, destination).with_detail(detail)
+        SearchCandidate::new(category, label, &keywords, destination).with_detail(detail)
     }
 
     fn missing(&self, needed: Permission) -> Option<String> {
@@ -269,7 +293,7 @@ impl Cluster<'_> {
     }
 
     fn name_of<'a>(&'a self, target: Option<Target<'a>>) -> &'a str {
-        target.map_or(self.view.name.as_str(), |it| it.name)
+        target.map_or(self.view.name.as_str(), |member| member.name)
     }
 }
 
@@ -279,4 +303,11 @@ struct Target<'a> {
     id: &'a MemberId,
     name: &'a str,
     address: &'a str,
+}
+
+const fn scope(target: Option<Target<'_>>) -> ActionScope {
+    match target {
+        Some(_) => ActionScope::Member,
+        None => ActionScope::Cluster,
+    }
 }

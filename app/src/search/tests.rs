@@ -3,7 +3,7 @@
 use quorate_model::{AccessRole, Action, Goal, MemberId};
 
 use super::*;
-use crate::{api::palette::PaletteEntry, components::Subject, sample, theme::Theme};
+use crate::{components::DialogSubject, palette_entry::PaletteEntry, sample, theme::Theme};
 
 fn cluster(name: &str) -> ClusterView {
     ClusterView {
@@ -14,7 +14,7 @@ fn cluster(name: &str) -> ClusterView {
 
 fn found_by(role: AccessRole, text: &str) -> Vec<PaletteEntry> {
     let grants = [Grant::everywhere(role)];
-    matches(&Query::new(text, None), &grants, &[sample::view()]).entries
+    matches(&SearchQuery::new(text, None), &grants, &[sample::view()]).entries
 }
 
 fn first(text: &str) -> PaletteEntry {
@@ -59,19 +59,19 @@ fn every_word_must_match() {
 
 #[test]
 fn entries_lead_to_pages_and_dialogs() {
-    let dialog = |subject| Destination::Dialog("vault-eu".to_owned(), subject);
+    let dialog = |subject| PaletteDestination::Dialog("vault-eu".to_owned(), subject);
     let member = MemberId::from("bao-us1-a");
-    let page = Destination::Page("/clusters/vault-eu?member=bao-us1-a".to_owned());
-    let maintenance = dialog(Subject::Maintenance(Some(member.clone())));
+    let page = PaletteDestination::Page("/clusters/vault-eu?member=bao-us1-a".to_owned());
+    let maintenance = dialog(DialogSubject::Maintenance(Some(member.clone())));
     let cases = [
         ("bao-us1-a", page),
         ("maintenance bao-us1-a", maintenance),
         (
             "promote bao-us1-a",
-            dialog(Subject::Change(Action::Promote { member })),
+            dialog(DialogSubject::Change(Action::Promote { member })),
         ),
-        ("upgrade", dialog(Subject::Plan(Goal::restart(None)))),
-        ("dark", Destination::Theme(Theme::Dark)),
+        ("upgrade", dialog(DialogSubject::Plan(Goal::restart(None)))),
+        ("dark", PaletteDestination::Theme(Theme::Dark)),
     ];
     for (text, destination) in cases {
         assert_eq!(first(text).destination, destination, "{text}");
@@ -83,9 +83,9 @@ fn refused_action_is_listed_last_with_its_reason() {
     let mut view = sample::view();
     view.members.reverse();
     let grants = [Grant::everywhere(AccessRole::Admin)];
-    let found = matches(&Query::new("promote", None), &grants, &[view]).entries;
+    let found = matches(&SearchQuery::new("promote", None), &grants, &[view]).entries;
     assert_eq!(labels(&found), ["Promote bao-us1-a", "Promote bao-us1-b"]);
-    assert_eq!(found[1].destination, Destination::Refused);
+    assert_eq!(found[1].destination, PaletteDestination::Refused);
     assert!(found[1].detail.contains("The limit is 100."), "{found:?}");
 }
 
@@ -103,7 +103,7 @@ fn missing_role_is_named() {
     ];
     for (role, text, needed) in cases {
         let entry = found_by(role, text).remove(0);
-        assert_eq!(entry.destination, Destination::Refused, "{text}");
+        assert_eq!(entry.destination, PaletteDestination::Refused, "{text}");
         assert!(entry.detail.contains(needed), "{entry:?}");
     }
 }
@@ -120,18 +120,18 @@ fn pages_without_permission_are_absent() {
 fn empty_text_suggests_by_place() {
     let grants = [Grant::everywhere(AccessRole::Admin)];
     let views = [cluster("one"), cluster("two")];
-    let elsewhere = matches(&Query::new(" ", None), &grants, &views).entries;
+    let elsewhere = matches(&SearchQuery::new(" ", None), &grants, &views).entries;
     assert!(labels(&elsewhere).starts_with(&["Fleet"]));
     assert!(labels(&elsewhere).ends_with(&["one", "two"]));
-    let here = matches(&Query::new("", Some("two/g-7")), &grants, &views).entries;
+    let here = matches(&SearchQuery::new("", Some("two/g-7")), &grants, &views).entries;
     assert!(labels(&here).contains(&"Take a snapshot of two"));
-    assert!(!labels(&here).iter().any(|it| it.ends_with(" one")));
+    assert!(!labels(&here).iter().any(|label| label.ends_with(" one")));
 }
 
 #[test]
 fn named_cluster_beats_current_one_which_wins_ties() {
     let rank = |text: &str, name: &str, keywords: &str| {
-        Query::new(text, Some("here")).rank_cluster(&ClusterName::from(name), keywords)
+        SearchQuery::new(text, Some("here")).rank_cluster(&ClusterName::from(name), keywords)
     };
     assert!(rank("snapshot", "here", "") > rank("snapshot", "other", ""));
     assert!(rank("snapshot other", "other", "") > rank("snapshot other", "here", ""));
@@ -144,15 +144,15 @@ fn results_are_bounded_and_say_so() {
     let views: Vec<_> = (0..MOST_CLUSTERS)
         .map(|at| cluster(&format!("vault-{at}")))
         .collect();
-    let all = matches(&Query::new("prod", None), &grants, &views);
+    let all = matches(&SearchQuery::new("prod", None), &grants, &views);
     assert_eq!((all.entries.len(), all.has_more), (MOST_ENTRIES, true));
-    let fewer = matches(&Query::new("prod", None), &grants, &views[1..]);
+    let fewer = matches(&SearchQuery::new("prod", None), &grants, &views[1..]);
     assert_eq!((fewer.entries.len(), fewer.has_more), (MOST_ENTRIES, false));
 }
 
 #[test]
 fn recovery_leads_to_its_page() {
-    let page = Destination::ServerPage("/clusters/vault-eu/recovery".to_owned());
+    let page = PaletteDestination::ServerPage("/clusters/vault-eu/recovery".to_owned());
     for text in ["recover", "recovery vault", "restore"] {
         let found = found_by(AccessRole::Viewer, text);
         assert_eq!(labels(&found), ["Recover vault-eu"], "{text}");

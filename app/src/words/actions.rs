@@ -86,15 +86,6 @@ pub const COPY: &str = "Copy";
 pub const COPIED: &str = "Copied";
 pub const COPY_FAILED: &str = "Could not copy. Select the text instead.";
 
-#[must_use]
-pub const fn level(level: Level) -> &'static str {
-    match level {
-        Level::Allow => "passed",
-        Level::Warn => "warning",
-        Level::Refuse => "refused",
-    }
-}
-
 /// The symbol in front of a check; never the only indication.
 #[must_use]
 pub const fn level_mark(level: Level) -> &'static str {
@@ -171,15 +162,6 @@ pub fn intent_entry(seq: u64) -> String {
 #[must_use]
 pub fn outcome_entry(seq: u64) -> String {
     format!("Audit entry {seq} (outcome)")
-}
-/// `what` is a sentence about the current state; for a change that waits for approval it is a
-/// clause.
-#[must_use]
-pub fn waits(state: ChangeState, what: &str) -> String {
-    match state {
-        ChangeState::AwaitingApproval => format!("Waiting for {what}"),
-        _ => format!("Waiting: {what}"),
-    }
 }
 
 #[must_use]

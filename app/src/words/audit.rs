@@ -6,7 +6,7 @@ use quorate_model::{
 };
 
 use super::figures::{self, count};
-use crate::pages::audit::query::{EntryCategory, TimeRange};
+use crate::pages::audit::query::{KindFilter, TimeRange};
 
 pub const TITLE: &str = "Audit log";
 
@@ -77,12 +77,12 @@ pub const fn range(range: TimeRange) -> &'static str {
 }
 
 #[must_use]
-pub const fn sort(sort: EntryCategory) -> &'static str {
+pub const fn sort(sort: KindFilter) -> &'static str {
     match sort {
-        EntryCategory::Changes => "Changes",
-        EntryCategory::Access => "Access",
-        EntryCategory::Refusals => "Refused",
-        EntryCategory::Console => "Quorate",
+        KindFilter::Changes => "Changes",
+        KindFilter::Access => "Access",
+        KindFilter::Refusals => "Refused",
+        KindFilter::Console => "Quorate",
     }
 }
 
@@ -192,17 +192,39 @@ pub const ALL_OF_CHANGE: &str = "Open change";
 
 // Export.
 pub const EXPORT: &str = "Export";
+pub struct ExportChoice {
+    pub format: &'static str,
+    pub label: &'static str,
+    pub purpose: &'static str,
+}
+
 /// File formats, each with its label and its purpose.
-pub const FILES: [(&str, &str, &str); 5] = [
-    ("pdf", "PDF report", "To read and to file"),
-    (
-        "bundle",
-        "Signed bundle",
-        "To verify with quorate audit verify",
-    ),
-    ("csv", "CSV", "For spreadsheets"),
-    ("jsonl", "JSON Lines", "The entries as they are stored"),
-    ("ocsf", "OCSF events", "For a SIEM"),
+pub const FILES: [ExportChoice; 5] = [
+    ExportChoice {
+        format: "pdf",
+        label: "PDF report",
+        purpose: "To read and to file",
+    },
+    ExportChoice {
+        format: "bundle",
+        label: "Signed bundle",
+        purpose: "To verify with quorate audit verify",
+    },
+    ExportChoice {
+        format: "csv",
+        label: "CSV",
+        purpose: "For spreadsheets",
+    },
+    ExportChoice {
+        format: "jsonl",
+        label: "JSON Lines",
+        purpose: "The entries as they are stored",
+    },
+    ExportChoice {
+        format: "ocsf",
+        label: "OCSF events",
+        purpose: "For a SIEM",
+    },
 ];
 pub const FILE_OPTIONS: &str = "Options";
 pub const REPORT_LANGUAGE: &str = "Language of the report";

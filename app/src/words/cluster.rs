@@ -1,6 +1,6 @@
 //! Text for the cluster page.
 
-use quorate_domain::permission::roles_with;
+use quorate_domain::{permission::roles_with, text::member_state_label};
 use quorate_model::{
     ClusterView, LeaderStatus, MemberState, MemberView, Permission, ReasonCode, StepRecord,
     StepState, Verb,
@@ -144,8 +144,11 @@ pub fn facts(view: &ClusterView) -> String {
 /// Below the name of a zone. Empty without a quorum, and for the members without a zone.
 #[must_use]
 pub fn zone_loss(view: &ClusterView, name: Option<&str>) -> String {
-    let mut zones = view.zones.iter();
-    let text = match zones.find(|it| Some(it.name.as_str()) == name) {
+    let text = match view
+        .zones
+        .iter()
+        .find(|zone| Some(zone.name.as_str()) == name)
+    {
         Some(zone) if zone.survives_loss => "Loss tolerated",
         Some(zone) if zone.survives_loss_after_promotions => "Tolerated after promotions",
         Some(_) if view.quorum.holds() => "Critical",
@@ -174,11 +177,11 @@ pub fn card_state(member: &MemberView, leads: bool, age_ms: Option<u64>) -> Stri
         _ if member.maintenance.is_some() => super::IN_MAINTENANCE.to_owned(),
         (MemberState::InStep, ..) if leads => match member.applied_index {
             Some(index) => format!("Index {}", number(index)),
-            None => super::state(member.state).to_owned(),
+            None => member_state_label(member.state).to_owned(),
         },
         (MemberState::CatchingUp, Some(lag), _) => format!("Lag {}", number(lag)),
         (MemberState::Unreachable, _, Some(age)) => format!("No response for {}", duration(age)),
-        (state, ..) => super::state(state).to_owned(),
+        (state, ..) => member_state_label(state).to_owned(),
     }
 }
 
@@ -247,7 +250,7 @@ pub const fn reason(code: ReasonCode) -> &'static str {
 pub fn progress(steps: &[StepRecord], waiting_for: Option<&str>) -> String {
     let mut open = steps.iter().enumerate();
     let Some((at, step)) =
-        open.find(|(_, it)| matches!(it.state, StepState::Running | StepState::Pending))
+        open.find(|(_, step)| matches!(step.state, StepState::Running | StepState::Pending))
     else {
         return String::new();
     };

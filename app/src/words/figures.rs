@@ -7,7 +7,9 @@ pub use quorate_domain::text::grouped as number;
 pub fn duration(milliseconds: u64) -> String {
     let milliseconds = milliseconds.max(100);
     let seconds = milliseconds / 1_000;
-    let (minutes, hours, days) = (seconds / 60, seconds / 3_600, seconds / 86_400);
+    let minutes = seconds / 60;
+    let hours = seconds / 3_600;
+    let days = seconds / 86_400;
     match (days, hours, minutes) {
         (0, 0, 0) if seconds < 10 => format!("{seconds}.{} s", milliseconds % 1_000 / 100),
         (0, 0, 0) => format!("{seconds} s"),

@@ -49,24 +49,34 @@ pub fn sentence(fleet: &[ClusterSummary]) -> (String, String) {
     let total = fleet.len();
     let with = |class: fn(&ClusterSummary) -> bool| fleet.iter().filter(|row| class(row)).count();
     let affected = with(needs_attention);
-    let worst: [Class; 4] = [
-        (with(is_split), "has split", "have split"),
-        (with(is_lost), "has no quorum", "have no quorum"),
-        (with(has_no_leader), "has no leader", "have no leader"),
-        (with(is_unreachable), "is unreachable", "are unreachable"),
+    let counted = |count, one, several| ClusterCount {
+        count,
+        one,
+        several,
+    };
+    let worst = [
+        counted(with(is_split), "has split", "have split"),
+        counted(with(is_lost), "has no quorum", "have no quorum"),
+        counted(with(has_no_leader), "has no leader", "have no leader"),
+        counted(with(is_unreachable), "is unreachable", "are unreachable"),
     ];
-    let found: Vec<&Class> = worst.iter().filter(|(some, ..)| *some > 0).collect();
+    let found: Vec<_> = worst.iter().filter(|class| class.count > 0).collect();
     if let Some((first, others)) = found.split_first() {
         let mut answer = of_all(first, total);
-        for (some, one, several) in others {
+        for ClusterCount {
+            count,
+            one,
+            several,
+        } in others
+        {
             answer.push_str(&format!(
-                ", {some} {}",
-                if *some == 1 { one } else { several }
+                ", {count} {}",
+                if *count == 1 { one } else { several }
             ));
         }
         answer.push('.');
-        let counted: usize = worst.iter().map(|(some, ..)| some).sum();
-        return (answer, more_issues(affected.saturating_sub(counted)));
+        let listed: usize = worst.iter().map(|class| class.count).sum();
+        return (answer, more_issues(affected.saturating_sub(listed)));
     }
     let answer = match total {
         1 => "The cluster has a quorum.".to_owned(),
@@ -77,12 +87,18 @@ pub fn sentence(fleet: &[ClusterSummary]) -> (String, String) {
 }
 
 /// The number of clusters, and the text for one and for several.
-type Class = (usize, &'static str, &'static str);
+struct ClusterCount {
+    count: usize,
+    one: &'static str,
+    several: &'static str,
+}
 
 /// A count of voters would mislead: each side has its own quorum.
 fn is_split(cluster: &ClusterSummary) -> bool {
-    let mut issues = cluster.issues.iter();
-    issues.any(|it| it.code == IssueCode::ClusterSplit && it.member.is_none())
+    cluster
+        .issues
+        .iter()
+        .any(|issue| issue.code == IssueCode::ClusterSplit && issue.member.is_none())
 }
 
 fn is_lost(cluster: &ClusterSummary) -> bool {
@@ -110,11 +126,16 @@ pub fn has_groups(cluster: &ClusterSummary) -> bool {
     cluster.quorum.voters == 0 && cluster.verdict != Verdict::Unknown
 }
 
-fn of_all((some, one, several): &Class, total: usize) -> String {
-    match (*some, total) {
+fn of_all(class: &ClusterCount, total: usize) -> String {
+    let ClusterCount {
+        count,
+        one,
+        several,
+    } = class;
+    match (*count, total) {
         (1, 1) => format!("The cluster {one}"),
         (1, _) => format!("1 of {total} clusters {one}"),
-        (some, _) => format!("{some} of {total} clusters {several}"),
+        _ => format!("{count} of {total} clusters {several}"),
     }
 }
 
@@ -178,8 +199,8 @@ pub const fn degraded_note(clusters: usize) -> &'static str {
 /// Where the newest change runs or ran.
 #[must_use]
 pub fn newest_change(events: &[ActivityItem], running: u32) -> String {
-    let newest = events.iter().find(|it| it.change.is_some());
-    match (newest.and_then(|it| it.cluster.as_ref()), running) {
+    let newest = events.iter().find(|event| event.change.is_some());
+    match (newest.and_then(|event| event.cluster.as_ref()), running) {
         (None, 0) => "none recently".to_owned(),
         (None, _) => "see Changes".to_owned(),
         (Some(cluster), 0) => format!("latest: {cluster}"),

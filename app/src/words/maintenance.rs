@@ -122,7 +122,8 @@ pub fn without_commands(text: &str) -> String {
 /// The last line of a banner.
 #[must_use]
 pub fn requested(maintenance: &Maintenance) -> String {
-    let (by, request) = (&maintenance.requested_by.name, &maintenance.request);
+    let by = &maintenance.requested_by.name;
+    let request = &maintenance.request;
     let verb = if request.force { "forced" } else { "requested" };
     who_and_why(
         &format!("{verb} by {by}"),

@@ -13,7 +13,7 @@ pub fn started(severity: Severity, place: &str) -> String {
 /// "Resolved in vault-eu: No leader"
 #[must_use]
 pub fn ended(place: &str, text: &str) -> String {
-    format!("Resolved in {place}: {}", problem(text))
+    format!("Resolved in {place}: {}", issue_summary(text))
 }
 
 /// "No longer monitored: vault-eu. Its last issue: No leader"
@@ -21,12 +21,12 @@ pub fn ended(place: &str, text: &str) -> String {
 pub fn unmonitored(cluster: &str, text: &str) -> String {
     format!(
         "No longer monitored: {cluster}. Its last issue: {}",
-        problem(text)
+        issue_summary(text)
     )
 }
 
 /// Without the consequences.
-fn problem(text: &str) -> String {
+fn issue_summary(text: &str) -> String {
     first_sentence(text).0.trim_end_matches('.').to_owned()
 }
 

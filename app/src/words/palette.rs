@@ -1,5 +1,8 @@
 //! Text for the command palette and the list of shortcuts. Its entries are in `search`.
 
+/// Instead of results, this text shows the shortcuts.
+pub const HELP: &str = "?";
+
 pub const TITLE: &str = "Search or run a command";
 pub const FILTER_FLEET: &str = "Filter the fleet";
 pub const KEY: &str = "Ctrl K";

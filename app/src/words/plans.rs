@@ -123,7 +123,9 @@ pub fn sentence(shown: &ShownPlan) -> (String, String) {
     let rest = rest.cloned().or(task).unwrap_or_default();
     // "Paused by admin." already names the state.
     let word = state(plan.state);
-    let by = rest.strip_prefix(word).filter(|it| it.starts_with(" by "));
+    let by = rest
+        .strip_prefix(word)
+        .filter(|suffix| suffix.starts_with(" by "));
     if let Some(by) = by {
         return (word.to_owned(), by.trim_start().to_owned());
     }
@@ -160,10 +162,8 @@ pub fn facts(shown: &ShownPlan) -> String {
 /// For a plan with more steps than a page shows.
 #[must_use]
 pub fn some_steps(shown: &ShownPlan) -> String {
-    let (first, last) = (
-        shown.first_step + 1,
-        shown.first_step + shown.plan.steps.len(),
-    );
+    let first = shown.first_step + 1;
+    let last = shown.first_step + shown.plan.steps.len();
     let all = match shown.plan.id.as_str() {
         "" => "The equivalent command lists all before it asks.".to_owned(),
         id => format!("To list all, run: quorate ctl plan show {id}"),

@@ -31,15 +31,24 @@ pub const fn theme(theme: Theme) -> (&'static str, &'static str) {
     (label, "mode appearance")
 }
 
+/// What an action is about.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum ActionScope {
+    Cluster,
+    Member,
+}
+
 /// `name` is that of the member, or else of the cluster.
 #[must_use]
-pub fn change(verb: Verb, name: &str, is_member: bool) -> (String, &'static str) {
+pub fn change(verb: Verb, name: &str, scope: ActionScope) -> (String, &'static str) {
     match verb {
         Verb::AddLearner => (format!("Add a learner to {name}"), "new member node join"),
         Verb::Promote => (format!("Promote {name}"), "voter"),
         Verb::Demote => (format!("Demote {name}"), "learner"),
         Verb::Remove => (format!("Remove {name}"), "delete"),
-        Verb::Transfer if is_member => (format!("Transfer leadership to {name}"), "make move"),
+        Verb::Transfer if scope == ActionScope::Member => {
+            (format!("Transfer leadership to {name}"), "make move")
+        }
         Verb::Transfer => (format!("Transfer leadership of {name}"), "move step down"),
         Verb::Snapshot => (format!("Take a snapshot of {name}"), "backup"),
         Verb::Defragment => (format!("Defragment {name}"), ""),
@@ -61,9 +70,9 @@ pub fn maintenance(name: &str) -> (String, &'static str) {
 
 /// `name` is that of the member, or else of the cluster.
 #[must_use]
-pub fn plan(goal: &Goal, name: &str, is_member: bool) -> (String, &'static str) {
+pub fn plan(goal: &Goal, name: &str, scope: ActionScope) -> (String, &'static str) {
     match goal {
-        Goal::Replace { .. } if is_member => (format!("Replace {name}"), ""),
+        Goal::Replace { .. } if scope == ActionScope::Member => (format!("Replace {name}"), ""),
         Goal::Replace { .. } => (format!("Replace a member of {name}"), ""),
         Goal::Resize { .. } => (format!("Resize {name}"), "scale grow shrink voters"),
         Goal::Evacuate { .. } => (format!("Evacuate a zone of {name}"), ""),
@@ -78,6 +87,10 @@ pub fn plan(goal: &Goal, name: &str, is_member: bool) -> (String, &'static str) 
 /// "vault-eu · learner · 10.0.0.4:8201", without the empty parts.
 #[must_use]
 pub fn detail(parts: &[&str]) -> String {
-    let parts: Vec<&str> = parts.iter().copied().filter(|it| !it.is_empty()).collect();
+    let parts: Vec<&str> = parts
+        .iter()
+        .copied()
+        .filter(|part| !part.is_empty())
+        .collect();
     parts.join(" · ")
 }

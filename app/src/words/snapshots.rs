@@ -70,7 +70,9 @@ pub fn restore_test_facts(test: &RestoreTest, best: Option<RestoreLevel>) -> Vec
         }
     });
     let keys = test.keys.map(|count| format!("{} keys", grouped(count)));
-    let revision = test.revision.map(|it| format!("revision {}", grouped(it)));
+    let revision = test
+        .revision
+        .map(|revision| format!("revision {}", grouped(revision)));
     let found: Vec<String> = keys.into_iter().chain(revision).collect();
     let facts = [
         ("Tested", Some(test.at.in_words())),
@@ -82,8 +84,8 @@ pub fn restore_test_facts(test: &RestoreTest, best: Option<RestoreLevel>) -> Vec
         ("Took", Some(duration(test.duration_ms))),
         ("Result", Some(test.text.clone())),
     ];
-    let known = facts.into_iter();
-    known
+    facts
+        .into_iter()
         .filter_map(|(label, value)| Some((label.to_owned(), value?)))
         .collect()
 }
@@ -110,7 +112,7 @@ pub const COMMAND: &str = "quorate ctl snapshot CLUSTER --reason 'first snapshot
 
 /// What is wrong with the snapshots of which clusters.
 #[must_use]
-pub fn problems(clusters_by_label: &[(&str, Vec<&str>)]) -> String {
+pub fn issues(clusters_by_label: &[(&str, Vec<&str>)]) -> String {
     let sentences = clusters_by_label
         .iter()
         .filter(|(_, names)| !names.is_empty())
@@ -150,7 +152,8 @@ pub const ALL: &str = "All clusters";
 /// `00:00, 06:00, 12:00, 18:00 UTC, up to 10 min later`
 #[must_use]
 pub fn runs(schedule: &ScheduleStatus) -> String {
-    let (cron, time_zone) = (&schedule.cron, &schedule.time_zone);
+    let cron = &schedule.cron;
+    let time_zone = &schedule.time_zone;
     let when = match times_of_day(cron) {
         Some(times) => format!("{times} {time_zone}"),
         None => format!("{cron} ({time_zone})"),
@@ -170,11 +173,11 @@ fn times_of_day(cron: &str) -> Option<String> {
     let minute: u8 = minute.parse().ok()?;
     let hours: Vec<u8> = match hours.strip_prefix("*/") {
         Some(step) => (0..24)
-            .step_by(step.parse().ok().filter(|it| *it > 0)?)
+            .step_by(step.parse().ok().filter(|step| *step > 0)?)
             .collect(),
         None => hours
             .split(',')
-            .map(|it| it.parse().ok())
+            .map(|hour| hour.parse().ok())
             .collect::<Option<_>>()?,
     };
     let times = hours.iter().map(|hour| format!("{hour:02}:{minute:02}"));
@@ -291,7 +294,7 @@ mod tests {
             "backups, encrypted"
         );
         assert_eq!(
-            problems(&[(LATE, vec!["a"]), (FAILED, vec![]), (SMALL, vec!["b", "c"])]),
+            issues(&[(LATE, vec!["a"]), (FAILED, vec![]), (SMALL, vec!["b", "c"])]),
             "Late: a. Suspiciously small: b, c."
         );
     }

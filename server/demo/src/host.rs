@@ -8,9 +8,9 @@ use quorate_agent_openraft::{Host, NewMember, SnapshotExport};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    identity::Identity,
-    machine::Machine,
-    types::{Raft, TypeConfig, id_of, member_of},
+    identity::NodeIdentity,
+    machine::{Machine, Raft},
+    types::{TypeConfig, id_of, member_of},
 };
 
 /// A node's response to unauthenticated requests, also before it is a member.
@@ -25,7 +25,7 @@ pub struct Hello {
 pub struct DemoHost {
     /// Id of the data and, after a dot, of the process.
     pub instance: String,
-    pub identity: Arc<Identity>,
+    pub identity: Arc<NodeIdentity>,
     pub machine: Machine,
     pub raft: Raft,
     pub http: reqwest::Client,

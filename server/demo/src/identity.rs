@@ -2,6 +2,7 @@
 
 use std::{
     fs::{self, File},
+    io,
     io::Write,
     net::SocketAddr,
     path::Path,
@@ -10,13 +11,11 @@ use std::{
 use rand::Rng;
 use serde::{Deserialize, Serialize};
 
-use crate::node::NodeError;
-
 const FILE_NAME: &str = "node.json";
 
 /// A node's id, its cluster and its address.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Identity {
+pub struct NodeIdentity {
     pub id: u64,
     pub cluster_id: String,
     pub address: SocketAddr,
@@ -24,30 +23,27 @@ pub struct Identity {
     pub data: String,
 }
 
-impl Identity {
+impl NodeIdentity {
     /// The identity in `dir`; `None` if no node was started there.
     ///
     /// # Errors
     /// If the file exists but cannot be read.
-    pub fn read(dir: &Path) -> Result<Option<Self>, NodeError> {
+    pub fn read(dir: &Path) -> io::Result<Option<Self>> {
         let path = dir.join(FILE_NAME);
         if !path.exists() {
             return Ok(None);
         }
-        let bytes = fs::read(&path).map_err(NodeError::Disk)?;
-        let identity = serde_json::from_slice(&bytes);
-        identity
-            .map(Some)
-            .map_err(|error| NodeError::Disk(error.into()))
+        let bytes = fs::read(&path)?;
+        Ok(Some(serde_json::from_slice(&bytes)?))
     }
 
     /// Writes the file atomically.
     ///
     /// # Errors
     /// If the disk write fails.
-    pub fn write(&self, dir: &Path) -> Result<(), NodeError> {
-        let bytes = serde_json::to_vec_pretty(self).map_err(|e| NodeError::Disk(e.into()))?;
-        replace(&dir.join(FILE_NAME), &bytes).map_err(NodeError::Disk)
+    pub fn write(&self, dir: &Path) -> io::Result<()> {
+        let bytes = serde_json::to_vec_pretty(self)?;
+        replace(&dir.join(FILE_NAME), &bytes)
     }
 }
 
@@ -55,7 +51,7 @@ impl Identity {
 ///
 /// # Errors
 /// If the disk write fails; the old content then remains.
-pub fn replace(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let partial = path.with_extension("partial");
     let mut file = File::create(&partial)?;
     file.write_all(bytes)?;

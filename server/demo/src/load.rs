@@ -7,8 +7,8 @@ use quorate_agent_openraft::RequestCounter;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::{
-    machine::Machine,
-    types::{Command, Raft},
+    machine::{Machine, Raft},
+    types::Command,
 };
 
 /// Bounds of the interval between batches of writes. A node wakes up no more often than it writes.

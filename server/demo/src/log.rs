@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 
 use crate::{
     faults::Faults,
-    types::{Entry, LogId, TypeConfig, Vote},
+    types::{LogEntry, LogId, TypeConfig, Vote},
     writer::{self, COMMITTED, Job, LOG, META, PURGED, Recent, VOTE, io_error},
 };
 
@@ -53,7 +53,7 @@ impl LogStore {
         Ok(Self { db, recent, jobs })
     }
 
-    fn recent(&self) -> MutexGuard<'_, BTreeMap<u64, Entry>> {
+    fn recent(&self) -> MutexGuard<'_, BTreeMap<u64, LogEntry>> {
         self.recent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -79,7 +79,7 @@ impl LogStore {
         let log = transaction.open_table(LOG).map_err(io_error)?;
         let last = log.last().map_err(io_error)?;
         let entry = last
-            .map(|(_, bytes)| decode::<Entry>(bytes.value()))
+            .map(|(_, bytes)| decode::<LogEntry>(bytes.value()))
             .transpose()?;
         Ok(entry.map(|entry| entry.log_id))
     }
@@ -94,7 +94,7 @@ fn decode<T: DeserializeOwned>(bytes: &[u8]) -> io::Result<T> {
 }
 
 impl RaftLogReader<TypeConfig> for LogStore {
-    async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<Entry>, io::Error>
+    async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<LogEntry>, io::Error>
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
@@ -103,7 +103,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
             return Ok(Vec::new());
         }
         // Entries leave `recent` only after they are on disk, so this order misses none.
-        let recent: Vec<Entry> = {
+        let recent: Vec<LogEntry> = {
             let recent = self.recent();
             let entries = recent.range(range);
             entries.map(|(_, entry)| entry.clone()).collect()
@@ -142,7 +142,7 @@ fn is_empty((start, end): Range) -> bool {
 }
 
 impl LogStore {
-    fn read(&self, range: Range) -> io::Result<Vec<Entry>> {
+    fn read(&self, range: Range) -> io::Result<Vec<LogEntry>> {
         let transaction = self.db.begin_read().map_err(io_error)?;
         let log = transaction.open_table(LOG).map_err(io_error)?;
         let rows = log.range::<u64>(range).map_err(io_error)?;
@@ -198,7 +198,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         callback: IOFlushed<TypeConfig>,
     ) -> Result<(), io::Error>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
+        I: IntoIterator<Item = LogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let mut encoded = Vec::new();

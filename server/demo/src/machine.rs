@@ -25,9 +25,13 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     snapshot,
-    types::{Command, LogId, Reply, Snapshot, SnapshotMeta, StoredMembership, TypeConfig},
+    types::{
+        Command, CommandReply, LogId, MachineSnapshot, SnapshotMeta, StoredMembership, TypeConfig,
+    },
     writer::{META, io_error, read_meta},
 };
+
+pub type Raft = openraft::Raft<TypeConfig, Machine>;
 
 const KV: TableDefinition<&str, &str> = TableDefinition::new("kv");
 const MARKS: &str = "marks";
@@ -178,7 +182,7 @@ impl Machine {
         Ok(Content { marks, kv })
     }
 
-    fn build(&self) -> io::Result<Snapshot> {
+    fn build(&self) -> io::Result<MachineSnapshot> {
         let content = self.content()?;
         self.sync()?;
         let data = serde_json::to_vec(&content).map_err(io_error)?;
@@ -192,7 +196,7 @@ impl Machine {
             last_membership: membership,
         };
         snapshot::write(&self.snapshots, &meta, &data)?;
-        Ok(Snapshot {
+        Ok(MachineSnapshot {
             meta,
             snapshot: data,
         })
@@ -230,18 +234,18 @@ fn apply_command(
     transaction: &WriteTransaction,
     marks: &mut Marks,
     command: Command,
-) -> io::Result<Reply> {
+) -> io::Result<CommandReply> {
     match command {
         Command::Set { key, value } => {
             let mut kv = transaction.open_table(KV).map_err(io_error)?;
             let previous = kv.insert(key.as_str(), value.as_str()).map_err(io_error)?;
-            Ok(Reply {
+            Ok(CommandReply {
                 previous: previous.map(|value| value.value().to_owned()),
             })
         }
         Command::Load { per_second } => {
             marks.load = per_second;
-            Ok(Reply::default())
+            Ok(CommandReply::default())
         }
     }
 }
@@ -272,14 +276,14 @@ impl RaftStateMachine<TypeConfig> for Machine {
         for (entry, responder) in batch {
             marks.applied = Some(entry.log_id);
             let reply = match entry.payload {
-                EntryPayload::Blank => Reply::default(),
+                EntryPayload::Blank => CommandReply::default(),
                 EntryPayload::Normal(command) => apply_command(&transaction, &mut marks, command)?,
                 EntryPayload::Membership(membership) => {
                     marks
                         .past_member_ids
                         .extend(membership.nodes().map(|(id, _)| *id));
                     marks.membership = StoredMembership::new(Some(entry.log_id), membership);
-                    Reply::default()
+                    CommandReply::default()
                 }
             };
             replies.extend(responder.map(|responder| (responder, reply)));
@@ -302,7 +306,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         blocking(move || machine.install(&meta, &data)).await
     }
 
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
+    async fn get_current_snapshot(&mut self) -> Result<Option<MachineSnapshot>, io::Error> {
         let snapshots = self.snapshots.clone();
         blocking(move || snapshot::read(&snapshots)).await
     }
@@ -311,7 +315,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
 impl RaftSnapshotBuilder<TypeConfig> for Machine {
     type SnapshotData = Vec<u8>;
 
-    async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
+    async fn build_snapshot(&mut self) -> Result<MachineSnapshot, io::Error> {
         let machine = self.clone();
         blocking(move || machine.build()).await
     }

@@ -15,7 +15,7 @@ use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
     faults::Faults,
-    types::{Snapshot, TypeConfig, Vote, member_of},
+    types::{MachineSnapshot, TypeConfig, Vote, member_of},
 };
 
 /// Header with the sender's name, so that the receiver can drop messages of partitioned members.
@@ -31,17 +31,17 @@ pub struct Network {
 }
 
 /// The connection to one peer.
-pub struct Peer {
+pub struct PeerClient {
     network: Network,
     target: u64,
     address: String,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
-    type Network = Peer;
+    type Network = PeerClient;
 
-    async fn new_client(&mut self, target: u64, node: &BasicNode) -> Peer {
-        Peer {
+    async fn new_client(&mut self, target: u64, node: &BasicNode) -> PeerClient {
+        PeerClient {
             network: self.clone(),
             target,
             address: node.addr.clone(),
@@ -55,7 +55,7 @@ enum NoResponse {
     Unreachable(io::Error),
 }
 
-impl Peer {
+impl PeerClient {
     async fn post(
         &self,
         path: &str,
@@ -122,7 +122,7 @@ impl Peer {
     }
 }
 
-impl RaftNetworkV2<TypeConfig> for Peer {
+impl RaftNetworkV2<TypeConfig> for PeerClient {
     type SnapshotData = Vec<u8>;
 
     async fn append_entries(
@@ -158,7 +158,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     async fn full_snapshot(
         &mut self,
         vote: Vote,
-        snapshot: Snapshot,
+        snapshot: MachineSnapshot,
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {

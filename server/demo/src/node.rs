@@ -17,13 +17,13 @@ use crate::{
     client,
     faults::Faults,
     host::DemoHost,
-    identity::{Identity, random_hex},
+    identity::{NodeIdentity, random_hex},
     load,
     log::LogStore,
-    machine::Machine,
+    machine::{Machine, Raft},
     network::Network,
-    routes::{self, NodeState},
-    types::Raft,
+    routes,
+    routes::RouteState,
 };
 
 /// Start options of a node.
@@ -165,7 +165,7 @@ impl Node {
         };
         let agent = Agent::new(raft.clone(), host, agent_options);
         let address = identity.address;
-        let state = NodeState {
+        let state = RouteState {
             identity,
             raft: raft.clone(),
             machine: machine.clone(),
@@ -228,11 +228,11 @@ async fn serve(listener: TcpListener, app: axum::Router, mut stopped: watch::Rec
 /// Loads the node's identity and binds its address, or creates both on the first start.
 async fn load_or_create_identity(
     options: &NodeOptions,
-) -> Result<(Identity, TcpListener), NodeError> {
-    match Identity::read(&options.dir)? {
+) -> Result<(NodeIdentity, TcpListener), NodeError> {
+    match NodeIdentity::read(&options.dir).map_err(NodeError::Disk)? {
         Some(identity) => {
             if identity.id != options.id || identity.cluster_id != options.cluster_id {
-                let Identity {
+                let NodeIdentity {
                     id: found,
                     cluster_id: cluster,
                     ..
@@ -247,7 +247,7 @@ async fn load_or_create_identity(
     }
 }
 
-async fn create_identity(options: &NodeOptions) -> Result<(Identity, TcpListener), NodeError> {
+async fn create_identity(options: &NodeOptions) -> Result<(NodeIdentity, TcpListener), NodeError> {
     create_private(&options.dir).map_err(NodeError::Disk)?;
     let listener = bind(options.listen).await?;
     let address = listener.local_addr();
@@ -255,13 +255,13 @@ async fn create_identity(options: &NodeOptions) -> Result<(Identity, TcpListener
         address: options.listen,
         source,
     })?;
-    let identity = Identity {
+    let identity = NodeIdentity {
         id: options.id,
         cluster_id: options.cluster_id.clone(),
         address,
         data: random_hex(8),
     };
-    identity.write(&options.dir)?;
+    identity.write(&options.dir).map_err(NodeError::Disk)?;
     Ok((identity, listener))
 }
 

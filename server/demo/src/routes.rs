@@ -24,18 +24,18 @@ use serde_json::{Value, json};
 use crate::{
     faults::{Faults, Switches},
     host::Hello,
-    identity::Identity,
-    machine::Machine,
+    identity::NodeIdentity,
+    machine::{Machine, Raft},
     network::FROM,
-    types::{Command, Raft, Snapshot, TypeConfig, member_of},
+    types::{Command, MachineSnapshot, TypeConfig, member_of},
 };
 
 /// Time limit of a client's read or write.
 const CLIENT_LIMIT: Duration = Duration::from_secs(5);
 
 #[derive(Clone)]
-pub struct NodeState {
-    pub identity: Arc<Identity>,
+pub struct RouteState {
+    pub identity: Arc<NodeIdentity>,
     pub raft: Raft,
     pub machine: Machine,
     pub faults: Arc<Faults>,
@@ -43,7 +43,7 @@ pub struct NodeState {
     pub requests: RequestCounter,
 }
 
-pub fn router(node: NodeState) -> Router {
+pub fn router(node: RouteState) -> Router {
     let peers = Router::new()
         .route("/raft/append", post(append))
         .route("/raft/vote", post(vote))
@@ -66,7 +66,7 @@ pub fn router(node: NodeState) -> Router {
         .with_state(node)
 }
 
-async fn guard(State(node): State<NodeState>, request: Request, next: Next) -> Response {
+async fn guard(State(node): State<RouteState>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     if !has_token(headers, &node.token) {
         return (
@@ -109,24 +109,27 @@ fn to_response<T: Serialize, E: std::error::Error>(result: Result<T, E>) -> Resp
 }
 
 async fn append(
-    State(node): State<NodeState>,
+    State(node): State<RouteState>,
     Json(rpc): Json<AppendEntriesRequest<TypeConfig>>,
 ) -> Response {
     to_response(node.raft.append_entries(rpc).await)
 }
 
-async fn vote(State(node): State<NodeState>, Json(rpc): Json<VoteRequest<TypeConfig>>) -> Response {
+async fn vote(
+    State(node): State<RouteState>,
+    Json(rpc): Json<VoteRequest<TypeConfig>>,
+) -> Response {
     to_response(node.raft.vote(rpc).await)
 }
 
 async fn pre_vote(
-    State(node): State<NodeState>,
+    State(node): State<RouteState>,
     Json(rpc): Json<VoteRequest<TypeConfig>>,
 ) -> Response {
     to_response(node.raft.pre_vote(rpc).await)
 }
 
-async fn snapshot(State(node): State<NodeState>, body: Bytes) -> Response {
+async fn snapshot(State(node): State<RouteState>, body: Bytes) -> Response {
     let end = body
         .iter()
         .position(|byte| *byte == b'\n')
@@ -138,7 +141,7 @@ async fn snapshot(State(node): State<NodeState>, body: Bytes) -> Response {
         .get(end.saturating_add(1)..)
         .unwrap_or_default()
         .to_vec();
-    let snapshot = Snapshot {
+    let snapshot = MachineSnapshot {
         meta,
         snapshot: data,
     };
@@ -146,14 +149,14 @@ async fn snapshot(State(node): State<NodeState>, body: Bytes) -> Response {
 }
 
 async fn transfer(
-    State(node): State<NodeState>,
+    State(node): State<RouteState>,
     Json(rpc): Json<TransferLeaderRequest<TypeConfig>>,
 ) -> Response {
     to_response(node.raft.handle_transfer_leader(rpc).await)
 }
 
 async fn init(
-    State(node): State<NodeState>,
+    State(node): State<RouteState>,
     Json(voters): Json<BTreeMap<u64, String>>,
 ) -> Response {
     let voters: BTreeMap<u64, BasicNode> = voters
@@ -164,12 +167,12 @@ async fn init(
 }
 
 /// openraft's own metrics, for comparison with the agent's status.
-async fn metrics(State(node): State<NodeState>) -> Response {
+async fn metrics(State(node): State<RouteState>) -> Response {
     Json(node.raft.metrics().borrow_watched().clone()).into_response()
 }
 
-async fn hello(State(node): State<NodeState>) -> Response {
-    let Identity { id, cluster_id, .. } = node.identity.as_ref().clone();
+async fn hello(State(node): State<RouteState>) -> Response {
+    let NodeIdentity { id, cluster_id, .. } = node.identity.as_ref().clone();
     let initialized = node.raft.is_initialized().await;
     to_response(initialized.map(|initialized| Hello {
         id,
@@ -187,7 +190,7 @@ struct Reading {
     prefix: String,
 }
 
-async fn list(State(node): State<NodeState>, Query(reading): Query<Reading>) -> Response {
+async fn list(State(node): State<RouteState>, Query(reading): Query<Reading>) -> Response {
     if let Err(response) = linearize(&node, &reading).await {
         return response;
     }
@@ -196,7 +199,7 @@ async fn list(State(node): State<NodeState>, Query(reading): Query<Reading>) -> 
 }
 
 async fn read(
-    State(node): State<NodeState>,
+    State(node): State<RouteState>,
     Path(key): Path<String>,
     Query(reading): Query<Reading>,
 ) -> Response {
@@ -212,7 +215,7 @@ async fn read(
 }
 
 /// Ensures that the next read is not older than this request.
-async fn linearize(node: &NodeState, reading: &Reading) -> Result<(), Response> {
+async fn linearize(node: &RouteState, reading: &Reading) -> Result<(), Response> {
     if reading.stale {
         return Ok(());
     }
@@ -227,7 +230,7 @@ async fn linearize(node: &NodeState, reading: &Reading) -> Result<(), Response> 
     }
 }
 
-async fn write(State(node): State<NodeState>, Path(key): Path<String>, value: String) -> Response {
+async fn write(State(node): State<RouteState>, Path(key): Path<String>, value: String) -> Response {
     let response = submit(&node, Command::Set { key, value }).await;
     if response.status().is_success() {
         node.requests.count_write();
@@ -236,7 +239,7 @@ async fn write(State(node): State<NodeState>, Path(key): Path<String>, value: St
 }
 
 /// 200 after a majority has it on disk; 421 with the leader's address; 503 or 504 otherwise.
-async fn submit(node: &NodeState, command: Command) -> Response {
+async fn submit(node: &RouteState, command: Command) -> Response {
     match tokio::time::timeout(CLIENT_LIMIT, node.raft.client_write(command)).await {
         Ok(Ok(written)) => Json(json!({ "index": written.log_id.index() })).into_response(),
         Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(forward)))) => {
@@ -266,7 +269,7 @@ fn redirect_to_leader(forward: &ForwardToLeader<TypeConfig>) -> Response {
     (status, Json(body)).into_response()
 }
 
-async fn load(State(node): State<NodeState>) -> Json<Value> {
+async fn load(State(node): State<RouteState>) -> Json<Value> {
     Json(json!({ "per_second": node.machine.load() }))
 }
 
@@ -279,18 +282,18 @@ struct Load {
 /// The load is part of the replicated state, so it survives a leader change. A node that is not the leader
 /// responds with the leader's address.
 async fn set_load(
-    State(node): State<NodeState>,
+    State(node): State<RouteState>,
     Json(Load { per_second }): Json<Load>,
 ) -> Response {
     submit(&node, Command::Load { per_second }).await
 }
 
-async fn fault(State(node): State<NodeState>) -> Json<Switches> {
+async fn fault(State(node): State<RouteState>) -> Json<Switches> {
     Json(node.faults.get())
 }
 
 async fn set_fault(
-    State(node): State<NodeState>,
+    State(node): State<RouteState>,
     Json(switches): Json<Switches>,
 ) -> Json<Switches> {
     node.faults.set(switches);

@@ -7,7 +7,7 @@ use std::{
 };
 
 use crate::{
-    types::{Snapshot, SnapshotMeta},
+    types::{MachineSnapshot, SnapshotMeta},
     writer::io_error,
 };
 
@@ -40,7 +40,7 @@ pub fn write(dir: &Path, meta: &SnapshotMeta, data: &[u8]) -> io::Result<()> {
 ///
 /// # Errors
 /// If it cannot be read or is invalid.
-pub fn read(dir: &Path) -> io::Result<Option<Snapshot>> {
+pub fn read(dir: &Path) -> io::Result<Option<MachineSnapshot>> {
     let Some((_, newest)) = files(dir)?.into_iter().max() else {
         return Ok(None);
     };
@@ -51,7 +51,7 @@ pub fn read(dir: &Path) -> io::Result<Option<Snapshot>> {
         .unwrap_or(bytes.len());
     let (meta, data) = bytes.split_at(end);
     let meta = serde_json::from_slice(meta).map_err(io_error)?;
-    Ok(Some(Snapshot {
+    Ok(Some(MachineSnapshot {
         meta,
         snapshot: data.get(1..).unwrap_or_default().to_vec(),
     }))

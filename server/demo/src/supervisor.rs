@@ -320,7 +320,7 @@ impl Shared {
     /// The leader's view. Asks the other nodes only if the last leader has lost leadership.
     async fn poll_leader(&self) -> Option<GroupView> {
         let last = self.leadership.borrow().clone();
-        let last: Vec<String> = last.into_iter().map(|it| it.node.url).collect();
+        let last: Vec<String> = last.into_iter().map(|member| member.node.url).collect();
         let mut leader = self.agents.leader(&last).await;
         if leader.is_none() {
             let all: Vec<String> = self.lines().iter().map(|line| line.url.clone()).collect();
@@ -334,10 +334,15 @@ impl Shared {
         let leadership = view.and_then(|view| {
             let others = |role: Role| -> Vec<String> {
                 let members = view.membership.members.iter();
-                let others = members.filter(|it| it.role == role && it.id != view.member);
-                others.map(|it| it.id.clone()).collect()
+                let others =
+                    members.filter(|member| member.role == role && member.id != view.member);
+                others.map(|member| member.id.clone()).collect()
             };
-            let node = self.lines().iter().find(|it| it.id == view.member).cloned();
+            let node = self
+                .lines()
+                .iter()
+                .find(|line| line.id == view.member)
+                .cloned();
             Some(Leadership {
                 node: node?,
                 term: view.term,

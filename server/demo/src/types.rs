@@ -5,16 +5,15 @@ use serde::{Deserialize, Serialize};
 
 openraft::declare_raft_types!(
     /// The program's Raft types: `u64` ids, an address as node.
-    pub TypeConfig: D = Command, R = Reply
+    pub TypeConfig: D = Command, R = CommandReply
 );
 
-pub type Raft = openraft::Raft<TypeConfig, crate::Machine>;
-pub type Entry = EntryOf<TypeConfig>;
+pub type LogEntry = EntryOf<TypeConfig>;
 pub type LogId = LogIdOf<TypeConfig>;
 pub type Vote = VoteOf<TypeConfig>;
 pub type StoredMembership = StoredMembershipOf<TypeConfig>;
 pub type SnapshotMeta = SnapshotMetaOf<TypeConfig>;
-pub type Snapshot = SnapshotOf<TypeConfig, Vec<u8>>;
+pub type MachineSnapshot = SnapshotOf<TypeConfig, Vec<u8>>;
 
 /// A log entry's command for the state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +40,7 @@ impl std::fmt::Display for Command {
 
 /// The result of applying an entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reply {
+pub struct CommandReply {
     /// The previous value.
     pub previous: Option<String>,
 }

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 
 use crate::{
     faults::Faults,
-    types::{Entry, LogId, TypeConfig},
+    types::{LogEntry, LogId, TypeConfig},
 };
 
 pub const LOG: TableDefinition<u64, &[u8]> = TableDefinition::new("log");
@@ -25,7 +25,7 @@ pub const PURGED: &str = "purged";
 const BATCH: usize = 64;
 
 /// Queued entries that may not be on disk yet; readers check here first.
-pub type Recent = Arc<Mutex<BTreeMap<u64, Entry>>>;
+pub type Recent = Arc<Mutex<BTreeMap<u64, LogEntry>>>;
 
 pub enum Job {
     Append {

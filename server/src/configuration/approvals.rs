@@ -1,15 +1,13 @@
 //! `[[approvals]]`: which changes need approval by other people. Rules that can never match are
 //! rejected, because someone would rely on their protection.
 
+use quorate_clock::TimeSpan;
 use quorate_control::ApprovalPolicy;
 use quorate_domain::approval::Rule;
-use quorate_model::Verb;
+use quorate_model::{DAY_MS, Verb};
 use serde::Deserialize;
 
-use super::{
-    Cluster, DAY_MS, Problems, TimeSpan,
-    selector::{self, WithoutKeys},
-};
+use super::{ConfiguredCluster, KeyErrors, selector, selector::WithoutKeys};
 
 const MAX_APPROVALS: u64 = 10;
 
@@ -39,30 +37,36 @@ impl Default for ApprovalSection {
 
 pub fn read(
     sections: Vec<ApprovalSection>,
-    clusters: &[Cluster],
-    problems: &mut Problems,
+    clusters: &[ConfiguredCluster],
+    errors: &mut KeyErrors,
 ) -> ApprovalPolicy {
     let sections = sections.into_iter().enumerate();
     let rules = sections
-        .map(|(index, section)| section.rule(&format!("approvals[{index}]"), clusters, problems));
+        .map(|(index, section)| section.rule(&format!("approvals[{index}]"), clusters, errors));
     ApprovalPolicy {
         rules: rules.collect(),
     }
 }
 
 impl ApprovalSection {
-    fn rule(self, path: &str, clusters: &[Cluster], problems: &mut Problems) -> Rule {
+    fn rule(self, path: &str, clusters: &[ConfiguredCluster], errors: &mut KeyErrors) -> Rule {
         let key = |name: &str| format!("{path}.{name}");
-        problems.check_range(key("approvals"), self.approvals, 1..=MAX_APPROVALS);
-        problems.check_span(
+        errors.check_range(key("approvals"), self.approvals, 1..=MAX_APPROVALS);
+        errors.check_span(
             key("expires_after"),
             self.expires_after,
             1_000..=30 * DAY_MS,
         );
-        problems.check_span(key("execute_within"), self.execute_within, 1_000..=DAY_MS);
-        let actions = self.verbs(path, problems);
-        let keys = (self.clusters, self.tags);
-        let selector = selector::read(path, keys, WithoutKeys::AllClusters, clusters, problems);
+        errors.check_span(key("execute_within"), self.execute_within, 1_000..=DAY_MS);
+        let actions = self.verbs(path, errors);
+        let selector = selector::read(
+            path,
+            self.clusters,
+            self.tags,
+            WithoutKeys::AllClusters,
+            clusters,
+            errors,
+        );
         Rule {
             actions,
             selector,
@@ -72,10 +76,10 @@ impl ApprovalSection {
         }
     }
 
-    fn verbs(&self, path: &str, problems: &mut Problems) -> Vec<Verb> {
+    fn verbs(&self, path: &str, errors: &mut KeyErrors) -> Vec<Verb> {
         let key = format!("{path}.actions");
         if self.actions.is_empty() {
-            problems.add(&key, "missing; use \"*\" for all actions");
+            errors.add(&key, "missing; use \"*\" for all actions");
         }
         let mut verbs = Vec::new();
         for name in &self.actions {
@@ -84,7 +88,7 @@ impl ApprovalSection {
                 None if name == "*" => verbs.extend(Verb::ALL),
                 None => {
                     let known = Verb::ALL.map(Verb::as_str).join(", ");
-                    problems.add(&key, format!("expected \"*\" or {known}"));
+                    errors.add(&key, format!("expected \"*\" or {known}"));
                 }
             }
         }

@@ -2,19 +2,18 @@
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 
-use quorate_control::{ClusterSetup, DefragmentSchedule, PollIntervals};
-use quorate_drivers::{Connection, Driver, Login, Lookups, discovery::Seed, openbao::TokenLogin};
-use quorate_model::{ClusterName, Kind, Policy, Registration, Secret};
+use quorate_clock::TimeSpan;
+use quorate_control::{ClusterSetup, DefragmentSchedule, PollIntervals, Schedule};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, Login, Lookups, discovery::Seed, openbao::TokenLogin};
+use quorate_model::{
+    ClusterName, ClusterSelector, DAY_MS, Kind, Policy, PolicyMode, Registration, Secret,
+    Thresholds,
+};
 use serde::Deserialize;
 
 use super::{
-    Problems, TimeSpan,
-    defragment::DefragmentSection,
-    hosts::HostsSection,
-    login::{self, LoginSection},
-    policy::PolicySection,
-    polling::PollingSection,
-    thresholds::ThresholdsSection,
+    KeyErrors, hosts::HostsSection, login, login::LoginSection, megabytes, polling::PollingSection,
 };
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -53,7 +52,7 @@ pub struct ClusterSection {
 
 /// One cluster as configured. Its secrets are not read yet.
 #[derive(Clone, Debug)]
-pub struct Cluster {
+pub struct ConfiguredCluster {
     pub registration: Registration,
     pub join_allowed: Vec<String>,
     pub polling: PollIntervals,
@@ -66,7 +65,7 @@ pub struct Cluster {
     pub is_server_read_only: bool,
 }
 
-impl Cluster {
+impl ConfiguredCluster {
     #[must_use]
     pub fn name(&self) -> &str {
         self.registration.name.as_str()
@@ -76,11 +75,11 @@ impl Cluster {
     ///
     /// # Errors
     /// Names the file that cannot be read.
-    pub fn connection(&self) -> Result<Connection, String> {
+    pub fn connection(&self) -> Result<ConnectionSettings, String> {
         let access = &self.access;
         let password = self.secret("password_file", access.password_file.as_deref())?;
         let login = access.username.clone().zip(password);
-        Ok(Connection {
+        Ok(ConnectionSettings {
             name: self.name().to_owned(),
             kind: self.registration.kind,
             seeds: access.seeds.clone(),
@@ -113,6 +112,7 @@ impl Cluster {
         ClusterSetup {
             registration: self.registration.clone(),
             driver,
+            seeds: self.seeds().to_vec(),
             join_allowed: self.join_allowed.clone(),
             polling: self.polling,
         }
@@ -136,19 +136,26 @@ impl Cluster {
     #[must_use]
     pub fn makes_changes_through(&self, address: &str) -> bool {
         let seed = Seed::parse(address).map_err(|_| address);
-        self.seeds_for_changes().any(|it| it == seed)
+        self.seeds_for_changes().any(|own| own == seed)
+    }
+
+    pub(super) fn is_selected_by(&self, selector: &ClusterSelector) -> bool {
+        selector.covers(&self.registration.name, &self.registration.tags)
     }
 
     /// Whether both entries allow changes and have a seed in common.
     fn competes_with(&self, other: &Self) -> bool {
-        self.seeds_for_changes()
-            .any(|seed| other.seeds_for_changes().any(|it| it == seed))
+        self.seeds_for_changes().any(|seed| {
+            other
+                .seeds_for_changes()
+                .any(|other_seed| other_seed == seed)
+        })
     }
 
     /// Parsed where possible, so that the spelling of an address does not matter.
     fn seeds_for_changes(&self) -> impl Iterator<Item = Result<Seed, &str>> {
         let registration = &self.registration;
-        let can_change = !registration.read_only && !registration.kind.profile().is_simulated;
+        let can_change = !registration.read_only && !registration.kind.is_simulated();
         let seeds = self.access.seeds.iter().filter(move |_| can_change);
         seeds.map(|seed| Seed::parse(seed).map_err(|_| seed.trim()))
     }
@@ -198,35 +205,35 @@ pub fn read(
     sections: Vec<ClusterSection>,
     resolver: Option<SocketAddr>,
     polling: PollIntervals,
-    problems: &mut Problems,
-) -> Vec<Cluster> {
+    errors: &mut KeyErrors,
+) -> Vec<ConfiguredCluster> {
     let names = sections
         .iter()
-        .map(|it| it.name.as_deref().unwrap_or_default());
-    problems.check_unique("clusters", names);
-    let mut clusters: Vec<Cluster> = Vec::new();
+        .map(|section| section.name.as_deref().unwrap_or_default());
+    errors.check_unique("clusters", names);
+    let mut clusters: Vec<ConfiguredCluster> = Vec::new();
     let mut jwt_files = BTreeMap::new();
     for (index, section) in sections.into_iter().enumerate() {
         let path = format!("clusters[{index}]");
-        let Some(cluster) = section.cluster(&path, resolver, polling, problems) else {
+        let Some(cluster) = section.cluster(&path, resolver, polling, errors) else {
             continue;
         };
         if let Some(other) = clusters.iter().find(|other| cluster.competes_with(other)) {
-            let problem = format!(
+            let message = format!(
                 "cluster \"{}\" has one of these seeds too, and changes under two names could cost \
                  the quorum; remove one entry, or set read_only = true in it",
                 other.name()
             );
-            problems.add(format_args!("{path}.seeds"), problem);
+            errors.add(format_args!("{path}.seeds"), message);
         }
         if let Some(file) = cluster.token_login.as_ref().and_then(login::jwt_file)
             && let Some(other) = jwt_files.insert(file, cluster.name().to_owned())
         {
-            let problem = format!(
+            let message = format!(
                 "cluster \"{other}\" uses this file too, so a member of one could log in to the other; \
                  give each cluster a token with an audience that only its own role accepts"
             );
-            problems.add(format_args!("{path}.login.jwt_file"), problem);
+            errors.add(format_args!("{path}.login.jwt_file"), message);
         }
         clusters.push(cluster);
     }
@@ -234,43 +241,43 @@ pub fn read(
 }
 
 impl ClusterSection {
-    /// `None` without a valid name and kind. Other problems do not hide the cluster from approvals.
+    /// `None` without a valid name and kind. Other errors do not hide the cluster from approvals.
     fn cluster(
         mut self,
         path: &str,
         resolver: Option<SocketAddr>,
         polling: PollIntervals,
-        problems: &mut Problems,
-    ) -> Option<Cluster> {
-        let name = self.name(path, problems);
-        let kind = self.kind(path, problems);
-        self.check_seeds(kind, path, problems);
-        self.check_addresses(path, problems);
+        errors: &mut KeyErrors,
+    ) -> Option<ConfiguredCluster> {
+        let name = self.name(path, errors);
+        let kind = self.kind(path, errors);
+        self.check_seeds(kind, path, errors);
+        self.check_addresses(path, errors);
         if self.cert_file.is_some() != self.key_file.is_some() {
-            problems.add(path, "cert_file and key_file must be set together");
+            errors.add(path, "cert_file and key_file must be set together");
         }
         if self.username.is_some() != self.password_file.is_some() {
-            problems.add(path, "username and password_file must be set together");
+            errors.add(path, "username and password_file must be set together");
         }
-        let token_login = self.token_login(kind, path, problems);
-        let polling = self.polling().intervals(path, polling, problems);
-        let policy = self.policy(path, problems);
+        let token_login = self.token_login(kind, path, errors);
+        let polling = self.polling().intervals(path, polling, errors);
+        let policy = self.policy(path, errors);
         let registration = Registration {
             name: name?,
             kind: kind?,
             tags: std::mem::take(&mut self.tags),
             zones: std::mem::take(&mut self.zones),
-            thresholds: std::mem::take(&mut self.thresholds).thresholds(path, problems),
+            thresholds: std::mem::take(&mut self.thresholds).thresholds(path, errors),
             read_only: self.read_only,
             ca_file: self.ca_file.as_deref().map(absolute_path),
             tls_server_name: self.tls_server_name.clone(),
             config_file: None,
             policy,
-            hosts: std::mem::take(&mut self.hosts).commands(kind?, path, problems),
+            hosts: std::mem::take(&mut self.hosts).commands(kind?, path, errors),
         };
         let defragment = std::mem::take(&mut self.defragment);
-        Some(Cluster {
-            defragment: defragment.schedule(&registration, path, problems),
+        Some(ConfiguredCluster {
+            defragment: defragment.schedule(&registration, path, errors),
             registration,
             join_allowed: std::mem::take(&mut self.join_allowed),
             polling,
@@ -285,36 +292,36 @@ impl ClusterSection {
         &mut self,
         kind: Option<Kind>,
         path: &str,
-        problems: &mut Problems,
+        errors: &mut KeyErrors,
     ) -> Option<TokenLogin> {
         let section = self.login.take()?;
         let key = format!("{path}.login");
-        if let Some(kind) = kind.filter(|kind| !kind.profile().has_auth_methods) {
+        if let Some(kind) = kind.filter(|kind| !kind.has_auth_methods()) {
             let kind = kind.as_str();
-            let problem = format!("is only for OpenBao and Vault, not for {kind}; remove it");
-            problems.add(&key, problem);
+            let message = format!("is only for OpenBao and Vault, not for {kind}; remove it");
+            errors.add(&key, message);
             return None;
         }
         if self.token_file.is_some() {
-            problems.add(&key, "cannot be used with token_file; remove one of them");
+            errors.add(&key, "cannot be used with token_file; remove one of them");
         }
-        section.login(self.cert_file.is_some(), &key, problems)
+        section.login(self.cert_file.is_some(), &key, errors)
     }
 
-    fn policy(&mut self, path: &str, problems: &mut Problems) -> Option<Policy> {
-        let policy = self.policy.take()?.policy(path, problems);
+    fn policy(&mut self, path: &str, errors: &mut KeyErrors) -> Option<Policy> {
+        let policy = self.policy.take()?.policy(path, errors);
         if self.read_only {
-            let problem = "cannot be used with read_only = true; remove one of them";
-            problems.add(format_args!("{path}.policy"), problem);
+            let message = "cannot be used with read_only = true; remove one of them";
+            errors.add(format_args!("{path}.policy"), message);
         }
         let key = format!("{path}.policy.join_discovered");
         if policy.join_discovered && !self.seeds.iter().any(|seed| Seed::is_source(seed)) {
-            let problem = "needs a seed that discovers nodes; add one with \"srv:\" or \"consul:\"";
-            problems.add(&key, problem);
+            let message = "needs a seed that discovers nodes; add one with \"srv:\" or \"consul:\"";
+            errors.add(&key, message);
         }
         if policy.join_discovered && self.join_allowed.is_empty() {
-            let problem = "needs join_allowed; list the addresses that new members may have";
-            problems.add(&key, problem);
+            let message = "needs join_allowed; list the addresses that new members may have";
+            errors.add(&key, message);
         }
         Some(policy)
     }
@@ -329,10 +336,10 @@ impl ClusterSection {
         }
     }
 
-    fn name(&self, path: &str, problems: &mut Problems) -> Option<ClusterName> {
+    fn name(&self, path: &str, errors: &mut KeyErrors) -> Option<ClusterName> {
         let key = format!("{path}.name");
         let Some(name) = &self.name else {
-            problems.add(key, "missing; every cluster needs a name");
+            errors.add(key, "missing; every cluster needs a name");
             return None;
         };
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
@@ -340,15 +347,15 @@ impl ClusterSection {
             && name.chars().all(is_allowed)
             && name.chars().any(|c| c.is_ascii_alphanumeric());
         if !is_valid {
-            let problem = format!(
+            let message = format!(
                 "expected letters, digits, '-', '_' and '.', at most {NAME_LIMIT}; found \"{name}\""
             );
-            problems.add(key, problem);
+            errors.add(key, message);
         }
         is_valid.then(|| ClusterName(name.clone()))
     }
 
-    fn kind(&self, path: &str, problems: &mut Problems) -> Option<Kind> {
+    fn kind(&self, path: &str, errors: &mut KeyErrors) -> Option<Kind> {
         let found = self.kind.as_deref();
         let kind = Kind::ALL
             .into_iter()
@@ -363,57 +370,264 @@ impl ClusterSection {
             let found = found.map_or("nothing".to_owned(), |kind| format!("\"{kind}\""));
             let [others @ .., last] = Kind::ALL.map(Kind::as_str);
             let others = others.join(", ");
-            let problem = format!("expected {others} or {last}; found {found}{hint}");
-            problems.add(format_args!("{path}.kind"), problem);
+            let message = format!("expected {others} or {last}; found {found}{hint}");
+            errors.add(format_args!("{path}.kind"), message);
         }
         kind
     }
 
-    fn check_seeds(&self, kind: Option<Kind>, path: &str, problems: &mut Problems) {
+    fn check_seeds(&self, kind: Option<Kind>, path: &str, errors: &mut KeyErrors) {
         let key = format!("{path}.seeds");
-        let is_simulated = kind.is_some_and(|kind| kind.profile().is_simulated);
+        let is_simulated = kind.is_some_and(|kind| kind.is_simulated());
         if self.seeds.is_empty() && !is_simulated {
-            problems.add(&key, "missing; give the address of at least one member");
+            errors.add(&key, "missing; give the address of at least one member");
         }
         for seed in self.seeds.iter().filter(|seed| Seed::is_source(seed)) {
             if is_simulated {
-                problems.add(&key, "simulated clusters do not support discovery");
+                errors.add(&key, "simulated clusters do not support discovery");
             } else if let Err(error) = Seed::parse(seed) {
-                problems.add(&key, error);
+                errors.add(&key, error);
             }
         }
     }
 
     /// Rejects join rules that can never match, and a pattern that gives every member the same
     /// address.
-    fn check_addresses(&self, path: &str, problems: &mut Problems) {
+    fn check_addresses(&self, path: &str, errors: &mut KeyErrors) {
         for rule in &self.join_allowed {
             if !quorate_control::is_join_rule(rule) {
-                let problem = format!(
+                let message = format!(
                     "expected a network with port like \"https://10.20.0.0/16:8200\", names like \
                      \"https://*.example:8200\", or one exact address; found \"{rule}\""
                 );
-                problems.add(format_args!("{path}.join_allowed"), problem);
+                errors.add(format_args!("{path}.join_allowed"), message);
             }
         }
         if let Some(name) = &self.tls_server_name
             && rustls::pki_types::ServerName::try_from(name.as_str()).is_err()
         {
-            let problem = format!("expected a host name, like \"vault.example\"; found \"{name}\"");
-            problems.add(format_args!("{path}.tls_server_name"), problem);
+            let message = format!("expected a host name, like \"vault.example\"; found \"{name}\"");
+            errors.add(format_args!("{path}.tls_server_name"), message);
         }
         if let Some(pattern) = &self.api_address_pattern
             && !pattern.contains("{host}")
         {
-            let problem = format!(
+            let message = format!(
                 "expected a URL with {{host}}, like \"https://{{host}}:8200\"; found \"{pattern}\""
             );
-            problems.add(format_args!("{path}.api_address_pattern"), problem);
+            errors.add(format_args!("{path}.api_address_pattern"), message);
         }
     }
 }
 
 /// A printed command runs in another directory.
 fn absolute_path(path: &str) -> String {
-    std::path::absolute(path).map_or_else(|_| path.to_owned(), |it| it.display().to_string())
+    std::path::absolute(path).map_or_else(
+        |_| path.to_owned(),
+        |absolute| absolute.display().to_string(),
+    )
+}
+
+/// `[clusters.thresholds]`: limits that raise an issue.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ThresholdsSection {
+    lag_warn: Option<u64>,
+    lag_promote: Option<u64>,
+    silent_after: Option<TimeSpan>,
+    lost_after: Option<TimeSpan>,
+    certificate_warn: Option<TimeSpan>,
+    store_warn_percent: Option<u64>,
+    clock_warn: Option<TimeSpan>,
+    leader_changes_warn: Option<u64>,
+    versions_warn: Option<TimeSpan>,
+    manual_step_timeout: Option<TimeSpan>,
+    voters_in_maintenance: Option<u64>,
+}
+
+impl ThresholdsSection {
+    /// `path` is the key of the cluster.
+    pub fn thresholds(self, path: &str, errors: &mut KeyErrors) -> Thresholds {
+        let usual = Thresholds::default();
+        let ms =
+            |configured: Option<TimeSpan>, usual: u64| configured.map_or(usual, |span| span.ms);
+        let silent_after_ms = ms(self.silent_after, usual.silent_after_ms);
+        let ranges = [
+            ("silent_after", self.silent_after, 1_000..=DAY_MS),
+            ("lost_after", self.lost_after, silent_after_ms..=30 * DAY_MS),
+            (
+                "certificate_warn",
+                self.certificate_warn,
+                3_600_000..=365 * DAY_MS,
+            ),
+            ("clock_warn", self.clock_warn, 1_000..=DAY_MS),
+            ("versions_warn", self.versions_warn, 0..=365 * DAY_MS),
+            (
+                "manual_step_timeout",
+                self.manual_step_timeout,
+                1_000..=DAY_MS,
+            ),
+        ];
+        for (key, configured, allowed_ms) in ranges {
+            if let Some(span) = configured {
+                errors.check_span(format_args!("{path}.thresholds.{key}"), span, allowed_ms);
+            }
+        }
+        let voters_in_maintenance = self
+            .voters_in_maintenance
+            .unwrap_or(usual.voters_in_maintenance);
+        let key = format!("{path}.thresholds.voters_in_maintenance");
+        errors.check_range(key, voters_in_maintenance, 1..=10);
+        Thresholds {
+            lag_warn: self.lag_warn.unwrap_or(usual.lag_warn),
+            lag_promote: self.lag_promote.unwrap_or(usual.lag_promote),
+            silent_after_ms,
+            lost_after_ms: ms(self.lost_after, usual.lost_after_ms),
+            certificate_warn_ms: ms(self.certificate_warn, usual.certificate_warn_ms),
+            store_warn_percent: self.store_warn_percent.unwrap_or(usual.store_warn_percent),
+            clock_warn_ms: ms(self.clock_warn, usual.clock_warn_ms),
+            leader_changes_warn: self
+                .leader_changes_warn
+                .unwrap_or(usual.leader_changes_warn),
+            versions_warn_ms: ms(self.versions_warn, usual.versions_warn_ms),
+            manual_step_timeout_ms: ms(self.manual_step_timeout, usual.manual_step_timeout_ms),
+            voters_in_maintenance,
+        }
+    }
+}
+
+const UNUSED_PERCENT: u64 = 45;
+const UNUSED_MB: u64 = 100;
+
+/// `[clusters.defragment]`: rolling defragmentation on a schedule.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct DefragmentSection {
+    schedule: Option<String>,
+    time_zone: Option<String>,
+    min_unused_percent: Option<u64>,
+    min_unused_mb: Option<u64>,
+}
+
+impl DefragmentSection {
+    /// `path` is the key of the cluster.
+    pub fn schedule(
+        self,
+        cluster: &Registration,
+        path: &str,
+        errors: &mut KeyErrors,
+    ) -> Option<DefragmentSchedule> {
+        let key = |name: &str| format!("{path}.defragment.{name}");
+        let min_unused_percent = self.min_unused_percent.unwrap_or(UNUSED_PERCENT);
+        errors.check_range(key("min_unused_percent"), min_unused_percent, 0..=99);
+        let cron = self.schedule.filter(|cron| cron != "never")?;
+        if !cluster.kind.has_defragmentation() {
+            let message = format!("{} has no defragmentation", cluster.kind.as_str());
+            errors.add(key("schedule"), message);
+        } else if cluster.read_only {
+            errors.add(key("schedule"), "cannot be used with read_only = true");
+        }
+        let timing = Schedule::new(&cron, self.time_zone.as_deref().unwrap_or("UTC"), 0);
+        let timing = timing.map_err(|(part, message)| {
+            errors.add(key(if part == "cron" { "schedule" } else { part }), message);
+        });
+        Some(DefragmentSchedule {
+            cluster: cluster.name.clone(),
+            timing: timing.ok()?,
+            min_unused_percent,
+            min_unused_bytes: megabytes(self.min_unused_mb.unwrap_or(UNUSED_MB)),
+        })
+    }
+}
+
+const MODES: &str =
+    "\"propose\" (a person starts each plan) or \"automatic\" (Quorate starts each plan)";
+const VOTERS: [u32; 4] = [3, 5, 7, 9];
+const LONGEST_MS: u64 = 365 * DAY_MS;
+
+/// `[clusters.policy]`: the shape that a cluster should have.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct PolicySection {
+    mode: Option<String>,
+    voters: Option<u64>,
+    spread: Option<bool>,
+    replace_after: Option<TimeSpan>,
+    pause_after_repair: Option<TimeSpan>,
+    remove_after: Option<TimeSpan>,
+    join_discovered: Option<bool>,
+    leader_zones: Option<Vec<String>>,
+    unload_voters: Option<bool>,
+}
+
+impl PolicySection {
+    /// `path` is the key of the cluster.
+    pub fn policy(self, path: &str, errors: &mut KeyErrors) -> Policy {
+        let key = |name: &str| format!("{path}.policy.{name}");
+        let defaults = Policy::new(mode(self.mode.as_deref(), &key("mode"), errors));
+        let ms = |span: TimeSpan| span.ms;
+        let policy = Policy {
+            mode: defaults.mode,
+            voters: self
+                .voters
+                .and_then(|count| voters(count, &key("voters"), errors)),
+            spread: self.spread.unwrap_or(defaults.spread),
+            replace_after_ms: self.replace_after.map_or(defaults.replace_after_ms, ms),
+            pause_after_repair_ms: self
+                .pause_after_repair
+                .map_or(defaults.pause_after_repair_ms, ms),
+            remove_after_ms: self.remove_after.map(ms),
+            join_discovered: self.join_discovered.unwrap_or(defaults.join_discovered),
+            leader_zones: self.leader_zones.unwrap_or(defaults.leader_zones),
+            unload_voters: self.unload_voters.unwrap_or(defaults.unload_voters),
+        };
+        check_times(&policy, path, errors);
+        if policy
+            .leader_zones
+            .iter()
+            .any(|zone| zone.trim().is_empty())
+        {
+            errors.add(
+                key("leader_zones"),
+                "expected names of zones, found an empty one",
+            );
+        }
+        policy
+    }
+}
+
+fn mode(found: Option<&str>, key: &str, errors: &mut KeyErrors) -> PolicyMode {
+    match found {
+        Some("automatic") => return PolicyMode::Automatic,
+        Some("propose") => {}
+        Some(other) => errors.add(key, format!("expected {MODES}; found \"{other}\"")),
+        None => errors.add(key, format!("missing; set it to {MODES}")),
+    }
+    PolicyMode::Propose
+}
+
+fn voters(found: u64, key: &str, errors: &mut KeyErrors) -> Option<u32> {
+    let voters = VOTERS.into_iter().find(|count| u64::from(*count) == found);
+    if voters.is_none() {
+        errors.add(key, format!("expected 3, 5, 7 or 9, found {found}"));
+    }
+    voters
+}
+
+fn check_times(policy: &Policy, path: &str, errors: &mut KeyErrors) {
+    let key = |name: &str| format!("{path}.policy.{name}");
+    let [replace_after, pause] =
+        [policy.replace_after_ms, policy.pause_after_repair_ms].map(|ms| TimeSpan { ms });
+    errors.check_span(key("replace_after"), replace_after, 1_000..=LONGEST_MS);
+    errors.check_span(key("pause_after_repair"), pause, 0..=LONGEST_MS);
+    let Some(remove_after) = policy.remove_after_ms.map(|ms| TimeSpan { ms }) else {
+        return;
+    };
+    if remove_after.ms < replace_after.ms {
+        let message =
+            format!("expected at least replace_after ({replace_after}), found {remove_after}");
+        errors.add(key("remove_after"), message);
+    } else {
+        errors.check_span(key("remove_after"), remove_after, 1_000..=LONGEST_MS);
+    }
 }

@@ -28,12 +28,28 @@ const NAMED: [(&str, &str); 5] = [
     ("storage", "storage"),
 ];
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AppliedBy {
+    Reload,
+    Restart,
+}
+
+impl AppliedBy {
+    fn of_section(name: &str) -> Self {
+        if RELOADED.contains(&name) {
+            Self::Reload
+        } else {
+            Self::Restart
+        }
+    }
+}
+
 /// All keys that are set, to compare configurations.
 #[derive(Clone)]
-pub struct Keys(pub Table);
+pub struct ConfiguredKeys(pub Table);
 
 /// The other fields of a configuration show their effect.
-impl std::fmt::Debug for Keys {
+impl std::fmt::Debug for ConfiguredKeys {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         out.write_str("Keys")
     }
@@ -43,7 +59,8 @@ impl Configuration {
     /// What differs from the configuration of the last reload, and from that of the start.
     #[must_use]
     pub fn difference(&self, running: &Self, started: &Self) -> Reloaded {
-        let (old, new) = (running.items(true), self.items(true));
+        let old = running.items(AppliedBy::Reload);
+        let new = self.items(AppliedBy::Reload);
         let mut reloaded = Reloaded::default();
         for item in differing(&old, &new) {
             match (old.contains_key(&item), new.contains_key(&item)) {
@@ -52,13 +69,20 @@ impl Configuration {
                 _ => reloaded.changed.push(item),
             }
         }
-        reloaded.needs_restart = differing(&started.items(false), &self.items(false));
+        reloaded.needs_restart = differing(
+            &started.items(AppliedBy::Restart),
+            &self.items(AppliedBy::Restart),
+        );
         // Reports keep the storages of the start.
         let has_moved = started.storage.iter().any(|storage| {
-            let (name, mut reports) = (storage_recipient(&storage.name), started.reports.iter());
-            reports.any(|it| it.deliver_to.contains(&name)) && !self.storage.contains(storage)
+            let name = storage_recipient(&storage.name);
+            started
+                .reports
+                .iter()
+                .any(|report| report.deliver_to.contains(&name))
+                && !self.storage.contains(storage)
         });
-        if has_moved && !reloaded.needs_restart.iter().any(|it| it == REPORTS) {
+        if has_moved && !reloaded.needs_restart.iter().any(|key| key == REPORTS) {
             reloaded.needs_restart.push(REPORTS.to_owned());
         }
         reloaded
@@ -81,10 +105,10 @@ impl Configuration {
     }
 
     /// The keys and named blocks that a reload applies, or those that it does not.
-    fn items(&self, are_reloaded: bool) -> BTreeMap<String, &Value> {
+    fn items(&self, applied_by: AppliedBy) -> BTreeMap<String, &Value> {
         let mut items = BTreeMap::new();
         for (name, value) in &self.keys.0 {
-            if RELOADED.contains(&name.as_str()) == are_reloaded {
+            if AppliedBy::of_section(name) == applied_by {
                 add_items(&mut items, name.clone(), value);
             }
         }
@@ -95,7 +119,7 @@ impl Configuration {
 const REPORTS: &str = "audit.reports";
 
 fn add_items<'a>(items: &mut BTreeMap<String, &'a Value>, path: String, value: &'a Value) {
-    match (value, NAMED.iter().find(|it| it.0 == path)) {
+    match (value, NAMED.iter().find(|(list, _)| *list == path)) {
         (Value::Table(table), _) => {
             for (name, value) in table {
                 add_items(items, format!("{path}.{name}"), value);
@@ -104,8 +128,10 @@ fn add_items<'a>(items: &mut BTreeMap<String, &'a Value>, path: String, value: &
         (Value::Array(blocks), Some((_, word))) => {
             for (index, block) in blocks.iter().enumerate() {
                 let name = block.as_table().and_then(name_of);
-                let name =
-                    name.map_or_else(|| format!("{path}[{index}]"), |it| format!("{word} {it}"));
+                let name = name.map_or_else(
+                    || format!("{path}[{index}]"),
+                    |name| format!("{word} {name}"),
+                );
                 items.insert(name, block);
             }
         }

@@ -4,10 +4,11 @@
 //! Two underscores go one level down; a number selects a block, starting at 0. Other variables with
 //! the prefix are ignored: Kubernetes sets `QUORATE_PORT` for a service named `quorate`.
 
+use quorate_clock::TimeSpan;
 use toml::{Table, Value};
 
 use super::{
-    Problems, TimeSpan,
+    KeyErrors,
     schema::{expected, inner_keys, is_duration, is_reserved, keys, nearest},
 };
 
@@ -23,7 +24,7 @@ pub fn of_process() -> impl Iterator<Item = (String, String)> {
 pub fn apply(
     table: &mut Table,
     variables: impl IntoIterator<Item = (String, String)>,
-    problems: &mut Problems,
+    errors: &mut KeyErrors,
 ) {
     let mut variables: Vec<(String, String)> = variables.into_iter().collect();
     variables.sort();
@@ -40,8 +41,8 @@ pub fn apply(
         } else {
             set(table, keys(), &path, &text)
         };
-        if let Err(problem) = result {
-            problems.add(name, problem);
+        if let Err(message) = result {
+            errors.add(name, message);
         }
     }
 }

@@ -7,7 +7,7 @@ use std::{
 
 use toml::{Table, Value};
 
-use super::{ConfigurationError, Problems, problems::ALSO_IN};
+use super::{ConfigurationError, KeyErrors, errors::ALSO_IN};
 
 /// The folder whose `*.toml` files are read after `file`.
 #[must_use]
@@ -27,7 +27,7 @@ fn unreadable(path: &Path, error: &io::Error) -> ConfigurationError {
 pub fn read_additions(file: &Path) -> Result<Vec<(String, String)>, ConfigurationError> {
     let folder = additions_dir(file);
     let listed = std::fs::read_dir(&folder)
-        .and_then(|entries| entries.map(|it| Ok(it?.file_name())).collect());
+        .and_then(|entries| entries.map(|entry| Ok(entry?.file_name())).collect());
     let mut names: Vec<std::ffi::OsString> = match listed {
         Ok(names) => names,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
@@ -65,9 +65,10 @@ impl Origins {
     pub fn merge(
         &mut self,
         table: &mut Table,
-        (file, addition): (&str, Table),
+        file: &str,
+        addition: Table,
         parent: &str,
-        problems: &mut Problems,
+        errors: &mut KeyErrors,
     ) {
         for (name, value) in addition {
             let path = format!("{parent}{name}");
@@ -76,7 +77,7 @@ impl Origins {
                 Value::Array(list) if list.iter().any(Value::is_table) => Value::Array(Vec::new()),
                 _ => {
                     match table.insert(name, value) {
-                        Some(_) => problems.add(format_args!("{file}: {path}"), SET_TWICE),
+                        Some(_) => errors.add(format_args!("{file}: {path}"), SET_TWICE),
                         None => self.0.push((path.clone(), format!("{file}: {path}"))),
                     }
                     continue;
@@ -84,7 +85,7 @@ impl Origins {
             };
             match (table.entry(name).or_insert(empty), value) {
                 (Value::Table(known), Value::Table(more)) => {
-                    self.merge(known, (file, more), &format!("{path}."), problems);
+                    self.merge(known, file, more, &format!("{path}."), errors);
                 }
                 (Value::Array(known), Value::Array(more)) => {
                     for (index, block) in more.into_iter().enumerate() {
@@ -93,32 +94,32 @@ impl Origins {
                         known.push(block);
                     }
                 }
-                _ => problems.add(format_args!("{file}: {path}"), SET_TWICE),
+                _ => errors.add(format_args!("{file}: {path}"), SET_TWICE),
             }
         }
     }
 
-    /// Names the file in the problems of keys that an addition has set.
+    /// Names the file in the errors of keys that an addition has set.
     pub fn locate(&self, mut error: ConfigurationError) -> ConfigurationError {
-        for problem in &mut error.problems {
+        for message in &mut error.messages {
             let located = self.0.iter().find_map(|(path, origin)| {
-                let rest = problem.strip_prefix(path.as_str())?;
+                let rest = message.strip_prefix(path.as_str())?;
                 rest.starts_with(['.', ':'])
                     .then(|| format!("{origin}{rest}"))
             });
             if let Some(located) = located {
-                *problem = self.locate_other(&located).unwrap_or(located);
+                *message = self.locate_other(&located).unwrap_or(located);
             }
         }
         error
     }
 
-    /// Names the file of the earlier block too, if the problem is about two.
-    fn locate_other(&self, problem: &str) -> Option<String> {
-        let (start, other) = problem.rsplit_once(ALSO_IN)?;
+    /// Names the file of the earlier block too, if the error is about two.
+    fn locate_other(&self, message: &str) -> Option<String> {
+        let (start, other) = message.rsplit_once(ALSO_IN)?;
         Some(match self.0.iter().find(|(path, _)| path == other) {
             Some((_, origin)) => format!("{start}{ALSO_IN}{origin}"),
-            None => format!("{problem} of the main file"),
+            None => format!("{message} of the main file"),
         })
     }
 }

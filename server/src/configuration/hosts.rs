@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_model::{HostAliases, HostCommands, Kind, is_control_or_bidi, normalize_host};
 use serde::Deserialize;
 
-use super::{Problems, problems::ALSO_IN};
+use super::{KeyErrors, errors::ALSO_IN};
 
 const MEMBER_PLACEHOLDERS: &[&str] = &["name", "host"];
 
@@ -29,14 +29,17 @@ pub struct HostsSection {
 
 impl HostsSection {
     /// `path` is the key of the cluster.
-    pub fn commands(self, kind: Kind, path: &str, problems: &mut Problems) -> HostCommands {
-        let preset = preset(self.deployment.as_deref(), kind).unwrap_or_else(|problem| {
-            problems.add(format_args!("{path}.hosts.deployment"), problem);
+    pub fn commands(self, kind: Kind, path: &str, errors: &mut KeyErrors) -> HostCommands {
+        let preset = preset(self.deployment.as_deref(), kind).unwrap_or_else(|message| {
+            errors.add(format_args!("{path}.hosts.deployment"), message);
             HostCommands::default()
         });
         let mut checked = |key: &str, text: Option<String>, placeholders: &[&str]| {
-            if let Some(problem) = text.as_deref().and_then(|it| problem_of(it, placeholders)) {
-                problems.add(format_args!("{path}.hosts.{key}"), problem);
+            if let Some(message) = text
+                .as_deref()
+                .and_then(|template| template_error(template, placeholders))
+            {
+                errors.add(format_args!("{path}.hosts.{key}"), message);
             }
             text
         };
@@ -59,7 +62,7 @@ pub struct MachineSection {
     aliases: Vec<String>,
 }
 
-pub fn aliases(sections: Vec<MachineSection>, problems: &mut Problems) -> HostAliases {
+pub fn aliases(sections: Vec<MachineSection>, errors: &mut KeyErrors) -> HostAliases {
     let hosts: Vec<Vec<String>> = sections
         .into_iter()
         .map(|host| [vec![host.name], host.aliases].concat())
@@ -77,12 +80,12 @@ pub fn aliases(sections: Vec<MachineSection>, problems: &mut Problems) -> HostAl
                     .all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter));
             let owner = *owners.entry(name.clone()).or_insert(index);
             if !is_name && name.parse::<std::net::IpAddr>().is_err() {
-                problems.add(
+                errors.add(
                     key,
                     "expected a host name or an IP address, without a scheme or a port",
                 );
             } else if owner != index {
-                problems.add(
+                errors.add(
                     key,
                     format!("\"{name}\" is listed twice{ALSO_IN}hosts[{owner}]"),
                 );
@@ -95,7 +98,7 @@ pub fn aliases(sections: Vec<MachineSection>, problems: &mut Problems) -> HostAl
 fn preset(deployment: Option<&str>, kind: Kind) -> Result<HostCommands, String> {
     match deployment {
         None | Some("custom") => Ok(HostCommands::default()),
-        Some("kubeadm") if kind.profile().is_part_of_kubeadm => Ok(HostCommands {
+        Some("kubeadm") if kind.is_part_of_kubeadm() => Ok(HostCommands {
             data_dir: Some("/var/lib/etcd".to_owned()),
             stop: Some(KUBEADM_STOP.to_owned()),
             start: Some(KUBEADM_START.to_owned()),
@@ -116,7 +119,7 @@ fn preset(deployment: Option<&str>, kind: Kind) -> Result<HostCommands, String> 
 }
 
 /// Does not quote `text`: a command may contain a secret.
-fn problem_of(text: &str, allowed: &[&str]) -> Option<String> {
+fn template_error(text: &str, allowed: &[&str]) -> Option<String> {
     if text.trim().is_empty() || text.chars().any(is_control_or_bidi) {
         return Some("expected one line of text without control characters".to_owned());
     }

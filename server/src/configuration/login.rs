@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use quorate_drivers::openbao::{TokenLogin, TokenLoginMethod};
 use serde::Deserialize;
 
-use super::Problems;
+use super::KeyErrors;
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -24,14 +24,14 @@ impl LoginSection {
         mut self,
         has_certificate: bool,
         path: &str,
-        problems: &mut Problems,
+        errors: &mut KeyErrors,
     ) -> Option<TokenLogin> {
         let name = self.method.take().unwrap_or_default();
         let mut required = |key: &str, value: Option<String>| {
             let value = value.unwrap_or_default();
             if value.is_empty() {
-                let problem = format!("missing; the method \"{name}\" needs it");
-                problems.add(format_args!("{path}.{key}"), problem);
+                let message = format!("missing; the method \"{name}\" needs it");
+                errors.add(format_args!("{path}.{key}"), message);
             }
             value
         };
@@ -51,8 +51,8 @@ impl LoginSection {
             },
             "cert" => {
                 if !has_certificate {
-                    let problem = "\"cert\" needs cert_file and key_file; set them for the cluster";
-                    problems.add(format_args!("{path}.method"), problem);
+                    let message = "\"cert\" needs cert_file and key_file; set them for the cluster";
+                    errors.add(format_args!("{path}.method"), message);
                 }
                 TokenLoginMethod::Cert {
                     role: self.role.take(),
@@ -63,8 +63,8 @@ impl LoginSection {
                     "" => "nothing".to_owned(),
                     _ => format!("\"{other}\""),
                 };
-                let problem = format!("expected approle, kubernetes, jwt or cert; found {found}");
-                problems.add(format_args!("{path}.method"), problem);
+                let message = format!("expected approle, kubernetes, jwt or cert; found {found}");
+                errors.add(format_args!("{path}.method"), message);
                 return None;
             }
         };
@@ -75,16 +75,16 @@ impl LoginSection {
             ("jwt_file", &self.jwt_file),
         ] {
             if value.is_some() {
-                let problem = format!("the method \"{name}\" does not use it; remove it");
-                problems.add(format_args!("{path}.{key}"), problem);
+                let message = format!("the method \"{name}\" does not use it; remove it");
+                errors.add(format_args!("{path}.{key}"), message);
             }
         }
         // `bao auth list` prints mounts with a slash at the end.
         let mount = self.mount.as_deref().unwrap_or(&name).trim_end_matches('/');
         if !is_mount(mount) {
-            let problem =
+            let message =
                 format!("expected the path after auth/, like \"{name}\"; found \"{mount}\"");
-            problems.add(format_args!("{path}.mount"), problem);
+            errors.add(format_args!("{path}.mount"), message);
         }
         Some(TokenLogin {
             mount: mount.to_owned(),

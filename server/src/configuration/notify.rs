@@ -7,7 +7,7 @@ use serde::Deserialize;
 use url::Url;
 
 use super::{
-    Cluster, Problems,
+    ConfiguredCluster, KeyErrors,
     audit::is_plain_name,
     selector::{self, WithoutKeys},
 };
@@ -61,7 +61,7 @@ impl ReceiverKind {
         (Self::Alertmanager, "alertmanager"),
     ];
 
-    /// What [`Receiver::accepts`] accepts.
+    /// What [`ConfiguredReceiver::accepts`] accepts.
     #[must_use]
     pub const fn expected_url(self) -> &'static str {
         match self {
@@ -77,7 +77,7 @@ impl ReceiverKind {
 
 /// One receiver. Its secrets are not read yet.
 #[derive(Clone, Debug)]
-pub struct Receiver {
+pub struct ConfiguredReceiver {
     pub name: String,
     pub kind: ReceiverKind,
     /// Ignored if there is a `url_file`.
@@ -89,7 +89,7 @@ pub struct Receiver {
     pub selector: ClusterSelector,
 }
 
-impl Receiver {
+impl ConfiguredReceiver {
     /// Whether notifications may be sent to this URL. Alertmanager is often in the same private
     /// network and without TLS; there is no secret to protect then.
     #[must_use]
@@ -105,14 +105,17 @@ impl Receiver {
 
 pub fn read(
     sections: Vec<NotifySection>,
-    clusters: &[Cluster],
-    problems: &mut Problems,
-) -> Vec<Receiver> {
-    problems.check_unique("notify", sections.iter().map(|it| it.name.as_str()));
+    clusters: &[ConfiguredCluster],
+    errors: &mut KeyErrors,
+) -> Vec<ConfiguredReceiver> {
+    errors.check_unique(
+        "notify",
+        sections.iter().map(|section| section.name.as_str()),
+    );
     let mut receivers = Vec::new();
     for (index, section) in sections.into_iter().enumerate() {
         let path = format!("notify[{index}]");
-        receivers.extend(section.receiver(&path, clusters, problems));
+        receivers.extend(section.receiver(&path, clusters, errors));
     }
     receivers
 }
@@ -121,11 +124,11 @@ impl NotifySection {
     fn receiver(
         self,
         path: &str,
-        clusters: &[Cluster],
-        problems: &mut Problems,
-    ) -> Option<Receiver> {
+        clusters: &[ConfiguredCluster],
+        errors: &mut KeyErrors,
+    ) -> Option<ConfiguredReceiver> {
         let mut expected = |key: &str, expected: &str| {
-            problems.add(format_args!("{path}.{key}"), format!("expected {expected}"));
+            errors.add(format_args!("{path}.{key}"), format!("expected {expected}"));
         };
         if !is_plain_name(&self.name) {
             expected("name", "letters, digits, - and _, like \"on-call\"");
@@ -142,9 +145,15 @@ impl NotifySection {
         if severity.is_none() {
             expected("severity", "\"info\", \"warning\" or \"critical\"");
         }
-        let keys = (self.clusters, self.tags);
-        let selector = selector::read(path, keys, WithoutKeys::AllClusters, clusters, problems);
-        let receiver = Receiver {
+        let selector = selector::read(
+            path,
+            self.clusters,
+            self.tags,
+            WithoutKeys::AllClusters,
+            clusters,
+            errors,
+        );
+        let receiver = ConfiguredReceiver {
             name: self.name,
             kind: kind?.0,
             url: self.url.as_deref().and_then(|url| Url::parse(url).ok()),
@@ -160,7 +169,7 @@ impl NotifySection {
             .is_some_and(|url| receiver.accepts(url));
         if !is_accepted && (receiver.url_file.is_none() || self.url.is_some()) {
             let expected = receiver.kind.expected_url();
-            problems.add(format_args!("{path}.url"), format!("expected {expected}"));
+            errors.add(format_args!("{path}.url"), format!("expected {expected}"));
         }
         Some(receiver)
     }

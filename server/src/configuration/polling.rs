@@ -2,10 +2,11 @@
 
 use std::ops::RangeInclusive;
 
+use quorate_clock::TimeSpan;
 use quorate_control::PollIntervals;
 use serde::Deserialize;
 
-use super::{Problems, TimeSpan};
+use super::KeyErrors;
 
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -27,10 +28,10 @@ impl PollingSection {
         &self,
         path: &str,
         default: PollIntervals,
-        problems: &mut Problems,
+        errors: &mut KeyErrors,
     ) -> PollIntervals {
         let mut read = |key, configured, allowed, default| {
-            problems.duration(&format!("{path}.{key}"), configured, allowed, default)
+            errors.duration(&format!("{path}.{key}"), configured, allowed, default)
         };
         PollIntervals {
             idle: read("interval", self.interval, INTERVAL_MS, default.idle),

@@ -4,9 +4,10 @@
 
 use std::sync::LazyLock;
 
+use quorate_clock::TimeSpan;
 use toml::{Table, Value};
 
-use super::{Problems, TimeSpan, time_span};
+use super::KeyErrors;
 
 pub const EXAMPLE: &str = include_str!("example.toml");
 
@@ -50,7 +51,7 @@ pub fn is_duration(value: &Value) -> bool {
 /// Describes the type of a key's value.
 pub fn expected(example: &Value) -> &'static str {
     match (example, inner_keys(example)) {
-        _ if is_duration(example) => time_span::EXPECTED,
+        _ if is_duration(example) => TimeSpan::EXPECTED,
         (Value::String(_), _) => "a string in quotes",
         (Value::Boolean(_), _) => "true or false",
         (Value::Array(_), Some(_)) => "a list of tables",
@@ -61,34 +62,34 @@ pub fn expected(example: &Value) -> &'static str {
     }
 }
 
-pub fn check(table: &Table, problems: &mut Problems) {
-    check_table(table, keys(), "", problems);
+pub fn check(table: &Table, errors: &mut KeyErrors) {
+    check_table(table, keys(), "", errors);
 }
 
-fn check_table(table: &Table, keys: &Table, parent: &str, problems: &mut Problems) {
+fn check_table(table: &Table, keys: &Table, parent: &str, errors: &mut KeyErrors) {
     for (name, value) in table {
         let path = match parent {
             "" => name.clone(),
             _ => format!("{parent}.{name}"),
         };
         match keys.get(name) {
-            _ if is_reserved(&path) => problems.add(path, crate::NOT_IN_THIS_VERSION),
-            Some(example) => check_value(value, example, &path, problems),
-            None => problems.add(path, unknown(name, keys)),
+            _ if is_reserved(&path) => errors.add(path, crate::NOT_IN_THIS_VERSION),
+            Some(example) => check_value(value, example, &path, errors),
+            None => errors.add(path, unknown(name, keys)),
         }
     }
 }
 
-fn check_value(value: &Value, example: &Value, path: &str, problems: &mut Problems) {
+fn check_value(value: &Value, example: &Value, path: &str, errors: &mut KeyErrors) {
     let fits = match (value, example) {
         (Value::Table(table), Value::Table(keys)) if !keys.is_empty() => {
-            return check_table(table, keys, path, problems);
+            return check_table(table, keys, path, errors);
         }
         (Value::Table(table), Value::Table(_)) => table.values().all(Value::is_str),
         (Value::Array(list), Value::Array(examples)) => match examples.first() {
             Some(example @ Value::Table(_)) => {
                 for (index, item) in list.iter().enumerate() {
-                    check_value(item, example, &format!("{path}[{index}]"), problems);
+                    check_value(item, example, &format!("{path}[{index}]"), errors);
                 }
                 return;
             }
@@ -96,16 +97,17 @@ fn check_value(value: &Value, example: &Value, path: &str, problems: &mut Proble
         },
         (Value::Integer(number), Value::Integer(_)) => *number >= 0,
         (Value::String(text), _) if is_duration(example) => {
-            if let Err(problem) = text.parse::<TimeSpan>() {
-                problems.add(path, problem);
+            if let Err(message) = text.parse::<TimeSpan>() {
+                errors.add(path, message);
             }
             return;
         }
         _ => value.same_type(example),
     };
     if !fits {
-        let (expected, found) = (expected(example), found(value));
-        problems.add(path, format!("expected {expected}, found {found}"));
+        let expected = expected(example);
+        let found = found(value);
+        errors.add(path, format!("expected {expected}, found {found}"));
     }
 }
 

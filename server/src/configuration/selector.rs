@@ -2,7 +2,7 @@
 
 use quorate_model::ClusterSelector;
 
-use super::{Cluster, Problems};
+use super::{ConfiguredCluster, KeyErrors};
 
 /// What a table applies to if it has neither key.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -15,10 +15,11 @@ pub enum WithoutKeys {
 /// someone would rely on it.
 pub fn read(
     path: &str,
-    (clusters, tags): (Option<Vec<String>>, Vec<String>),
+    clusters: Option<Vec<String>>,
+    tags: Vec<String>,
     without_keys: WithoutKeys,
-    known: &[Cluster],
-    problems: &mut Problems,
+    known: &[ConfiguredCluster],
+    errors: &mut KeyErrors,
 ) -> ClusterSelector {
     let clusters = match clusters {
         Some(clusters) => clusters,
@@ -28,31 +29,28 @@ pub fn read(
     let selector = ClusterSelector { clusters, tags };
     let key = format!("{path}.clusters");
     if selector.clusters.is_empty() {
-        problems.add(&key, "is empty; use \"*\" for all clusters");
+        errors.add(&key, "is empty; use \"*\" for all clusters");
     }
     for name in selector.clusters.iter().filter(|name| *name != "*") {
         match known.iter().find(|cluster| cluster.name() == name) {
-            None => problems.add(&key, format!("there is no cluster \"{name}\"")),
+            None => errors.add(&key, format!("there is no cluster \"{name}\"")),
             Some(cluster) if !cluster.is_selected_by(&selector) => {
-                let problem = format!(
+                let message = format!(
                     "\"{name}\" has none of the tags; tags narrow the clusters and do not add any"
                 );
-                problems.add(&key, problem);
+                errors.add(&key, message);
             }
             Some(_) => {}
         }
     }
     for tag in &selector.tags {
-        if !known.iter().any(|it| it.registration.tags.contains(tag)) {
-            let problem = format!("no cluster has the tag \"{tag}\"");
-            problems.add(format_args!("{path}.tags"), problem);
+        if !known
+            .iter()
+            .any(|cluster| cluster.registration.tags.contains(tag))
+        {
+            let message = format!("no cluster has the tag \"{tag}\"");
+            errors.add(format_args!("{path}.tags"), message);
         }
     }
     selector
-}
-
-impl Cluster {
-    pub(super) fn is_selected_by(&self, selector: &ClusterSelector) -> bool {
-        selector.covers(&self.registration.name, &self.registration.tags)
-    }
 }

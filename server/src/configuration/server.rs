@@ -1,4 +1,5 @@
-//! `[server]`: where Quorate listens, its URL for browsers, and its data directory.
+//! `[server]` and `[database]`: where Quorate listens, its URL for browsers, and where it keeps its
+//! data.
 
 use std::{
     net::{IpAddr, SocketAddr},
@@ -6,10 +7,12 @@ use std::{
     time::Duration,
 };
 
+use quorate_clock::TimeSpan;
+use quorate_control::Postgres;
 use serde::Deserialize;
 use url::Url;
 
-use super::{Mode, Problems, ProxyMode, TimeSpan};
+use super::KeyErrors;
 use crate::{
     http::{listening::tls::TlsFiles, live::events::RENEWED_EVERY},
     identity::TrustedProxies,
@@ -49,7 +52,7 @@ impl Default for ServerSection {
 }
 
 impl ServerSection {
-    pub fn listen(&self, problems: &mut Problems) -> Option<Listen> {
+    pub fn listen(&self, errors: &mut KeyErrors) -> Option<Listen> {
         let listen = match self.listen.strip_prefix("unix:") {
             Some(path) => path
                 .starts_with('/')
@@ -57,17 +60,17 @@ impl ServerSection {
             None => self.listen.parse().ok().map(Listen::Tcp),
         };
         if listen.is_none() {
-            let problem = format!(
+            let message = format!(
                 "expected an address and port like \"127.0.0.1:7878\", or \
                  \"unix:/run/quorate.sock\"; found \"{}\"",
                 self.listen
             );
-            problems.add("server.listen", problem);
+            errors.add("server.listen", message);
         }
         listen
     }
 
-    pub fn external_url(&self, problems: &mut Problems) -> Option<Url> {
+    pub fn external_url(&self, errors: &mut KeyErrors) -> Option<Url> {
         let text = self.external_url.as_deref()?;
         let url = Url::parse(text).ok().filter(|url| {
             matches!(url.scheme(), "http" | "https")
@@ -79,7 +82,7 @@ impl ServerSection {
         });
         if url.is_none() {
             // Not quoted, because it may contain a password.
-            problems.add(
+            errors.add(
                 "server.external_url",
                 "expected a URL like \"https://raft.example/quorate/\", without a password, query or fragment",
             );
@@ -88,31 +91,31 @@ impl ServerSection {
     }
 
     /// The DNS server; its port is 53 unless configured.
-    pub fn resolver(&self, problems: &mut Problems) -> Option<SocketAddr> {
+    pub fn resolver(&self, errors: &mut KeyErrors) -> Option<SocketAddr> {
         let text = self.resolver.as_deref()?;
         let without_port = || text.parse::<IpAddr>().map(|ip| SocketAddr::new(ip, 53));
         let resolver = text.parse::<SocketAddr>().or_else(|_| without_port()).ok();
         if resolver.is_none() {
-            let problem = format!(
+            let message = format!(
                 "expected an IP address with or without a port, like \"10.0.0.53\" or \"127.0.0.1:8600\"; found \"{text}\""
             );
-            problems.add("server.resolver", problem);
+            errors.add("server.resolver", message);
         }
         resolver
     }
 
     /// `None` if the list is empty: no proxy is trusted.
-    pub fn trusted_proxies(&self, problems: &mut Problems) -> Option<TrustedProxies> {
+    pub fn trusted_proxies(&self, errors: &mut KeyErrors) -> Option<TrustedProxies> {
         if self.trusted_proxies.is_empty() {
             return None;
         }
         TrustedProxies::parse(&self.trusted_proxies)
-            .map_err(|problem| problems.add("server.trusted_proxies", problem))
+            .map_err(|message| errors.add("server.trusted_proxies", message))
             .ok()
     }
 
-    pub fn streams_renewed(&self, problems: &mut Problems) -> Duration {
-        problems.duration(
+    pub fn streams_renewed(&self, errors: &mut KeyErrors) -> Duration {
+        errors.duration(
             "server.stream_renewal",
             self.stream_renewal,
             5_000..=600_000,
@@ -120,50 +123,31 @@ impl ServerSection {
         )
     }
 
-    pub fn certificates(&self, problems: &mut Problems) -> Option<TlsFiles> {
+    pub fn certificates(&self, errors: &mut KeyErrors) -> Option<TlsFiles> {
         let tls = self.tls.as_ref()?;
         for (key, file) in [("cert_file", &tls.cert_file), ("key_file", &tls.key_file)] {
             if file.to_string_lossy().trim().is_empty() {
-                problems.add(format_args!("server.tls.{key}"), "missing");
+                errors.add(format_args!("server.tls.{key}"), "missing");
             }
         }
         Some(tls.clone())
     }
 }
 
-/// Checks that the listener provides what the identity mode relies on.
-pub fn check_listener(
-    identity: &Mode,
-    listen: &Listen,
-    certificates: Option<&TlsFiles>,
-    problems: &mut Problems,
-) {
-    let by_socket = matches!(listen, Listen::Unix(_));
-    if by_socket && certificates.is_some() {
-        problems.add("server.tls", "cannot be used with a Unix socket; remove it");
-    }
-    let Mode::Proxied { by, .. } = identity else {
-        return;
-    };
-    let ProxyMode::Headers {
-        certificate_names,
-        users,
-        ..
-    } = &**by
-    else {
-        return;
-    };
-    let asked_for = certificates.is_some_and(|tls| tls.client_ca_file.is_some());
-    if !certificate_names.is_empty() && !asked_for {
-        problems.add(
-            "identity.proxy_certificate_names",
-            "requires server.tls with client_ca_file",
-        );
-    }
-    if !users.is_empty() && !by_socket {
-        problems.add(
-            "identity.proxy_users",
-            "requires server.listen = \"unix:…\", because only Unix sockets report the user",
-        );
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct DatabaseSection {
+    url_file: Option<PathBuf>,
+}
+
+impl DatabaseSection {
+    pub fn read(self, errors: &mut KeyErrors) -> Option<Postgres> {
+        if self.url_file.is_none() {
+            errors.add(
+                "database.url_file",
+                "missing; remove the table [database] to use SQLite",
+            );
+        }
+        self.url_file.as_deref().map(Postgres::new)
     }
 }

@@ -1,13 +1,12 @@
 //! `[snapshots]`: how many snapshots are kept in the data directory, and the schedules.
 
+use quorate_clock::TimeSpan;
 use quorate_control::{Recipients, Schedule, SnapshotLimits, SnapshotSchedule, StorageSettings};
-use quorate_model::KeepRule;
+use quorate_model::{DAY_MS, KeepRule};
 use serde::Deserialize;
 
 use super::{
-    Cluster, DAY_MS, Problems, TimeSpan,
-    audit::is_plain_name,
-    selector::{self, WithoutKeys},
+    ConfiguredCluster, KeyErrors, audit::is_plain_name, megabytes, selector, selector::WithoutKeys,
 };
 
 #[derive(Debug, Default, Deserialize)]
@@ -29,17 +28,38 @@ struct ScheduleSection {
     time_zone: Option<String>,
     jitter: TimeSpan,
     storage: Vec<String>,
-    keep: Option<KeepRule>,
+    keep: Option<KeepSection>,
     encrypt_to: Vec<String>,
     alert_after: Option<TimeSpan>,
     restore_test_within: Option<TimeSpan>,
 }
 
+/// Unlike a [`KeepRule`] in a response, it refuses unknown keys.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct KeepSection {
+    last: u64,
+    daily: u64,
+    weekly: u64,
+    monthly: u64,
+}
+
+impl From<KeepSection> for KeepRule {
+    fn from(keep: KeepSection) -> Self {
+        Self {
+            last: keep.last,
+            daily: keep.daily,
+            weekly: keep.weekly,
+            monthly: keep.monthly,
+        }
+    }
+}
+
 impl SnapshotsSection {
-    pub fn limits(&self, needs_storage: bool, problems: &mut Problems) -> SnapshotLimits {
+    pub fn limits(&self, needs_storage: bool, errors: &mut KeyErrors) -> SnapshotLimits {
         if self.keep == Some(0) {
-            let problem = "expected 1 or more";
-            problems.add("snapshots.keep", problem);
+            let message = "expected 1 or more";
+            errors.add("snapshots.keep", message);
         }
         let default = SnapshotLimits::default();
         let kept = self.keep_mb.map_or(default.bytes, megabytes);
@@ -53,32 +73,33 @@ impl SnapshotsSection {
 
     pub fn schedules(
         self,
-        clusters: &[Cluster],
+        clusters: &[ConfiguredCluster],
         storages: &[StorageSettings],
-        problems: &mut Problems,
+        errors: &mut KeyErrors,
     ) -> Vec<SnapshotSchedule> {
-        let names = self.schedules.iter().map(|it| it.name.as_str());
-        problems.check_unique("snapshots.schedules", names);
+        let names = self.schedules.iter().map(|schedule| schedule.name.as_str());
+        errors.check_unique("snapshots.schedules", names);
         let mut schedules: Vec<SnapshotSchedule> = Vec::new();
         for (index, section) in self.schedules.into_iter().enumerate() {
             let path = format!("snapshots.schedules[{index}]");
             if !is_plain_name(&section.name) {
-                let problem = "expected letters, digits, - and _, like \"every-6h\"";
-                problems.add(format_args!("{path}.name"), problem);
+                let message = "expected letters, digits, - and _, like \"every-6h\"";
+                errors.add(format_args!("{path}.name"), message);
             }
-            schedules.extend(section.schedule(&path, clusters, storages, problems));
+            schedules.extend(section.schedule(&path, clusters, storages, errors));
         }
         for cluster in clusters {
             let own = schedules
                 .iter()
-                .filter(|it| cluster.is_selected_by(&it.selector));
-            let valid = own.filter(|it| Recipients::parse(it.encrypt_to.clone()).is_ok());
+                .filter(|schedule| cluster.is_selected_by(&schedule.selector));
+            let valid =
+                own.filter(|schedule| Recipients::parse(schedule.encrypt_to.clone()).is_ok());
             let keys = valid.flat_map(|schedule| schedule.encrypt_to.clone());
-            if let Err(problem) = Recipients::parse(keys.collect()) {
+            if let Err(message) = Recipients::parse(keys.collect()) {
                 let name = cluster.name();
-                let problem =
-                    format!("all keys in encrypt_to of \"{name}\" apply together: {problem}");
-                problems.add(format_args!("snapshots.schedules"), problem);
+                let message =
+                    format!("all keys in encrypt_to of \"{name}\" apply together: {message}");
+                errors.add(format_args!("snapshots.schedules"), message);
             }
         }
         schedules
@@ -88,83 +109,97 @@ impl SnapshotsSection {
 /// With PostgreSQL. Such snapshots would go to the first storage, where no rule of the schedule deletes them.
 pub fn require_storages(
     schedules: &[SnapshotSchedule],
-    clusters: &[Cluster],
-    problems: &mut Problems,
+    clusters: &[ConfiguredCluster],
+    errors: &mut KeyErrors,
 ) {
-    for schedule in schedules.iter().filter(|it| it.storage.is_empty()) {
+    for schedule in schedules
+        .iter()
+        .filter(|schedule| schedule.storage.is_empty())
+    {
         let mut covered = clusters
             .iter()
-            .filter(|it| it.is_selected_by(&schedule.selector));
-        if covered.any(|it| !it.registration.kind.profile().keeps_snapshots) {
-            let problem = format!(
+            .filter(|cluster| cluster.is_selected_by(&schedule.selector));
+        if covered.any(|cluster| {
+            !cluster
+                .registration
+                .kind
+                .profile()
+                .snapshots
+                .is_in_cluster()
+        }) {
+            let message = format!(
                 "\"{}\" has no storage; with [database], snapshots need one that all instances can reach",
                 schedule.name
             );
-            problems.add("snapshots.schedules", problem);
+            errors.add("snapshots.schedules", message);
         }
     }
-}
-
-pub const fn megabytes(count: u64) -> u64 {
-    count.saturating_mul(1024 * 1024)
 }
 
 impl ScheduleSection {
     fn schedule(
         self,
         path: &str,
-        clusters: &[Cluster],
+        clusters: &[ConfiguredCluster],
         storages: &[StorageSettings],
-        problems: &mut Problems,
+        errors: &mut KeyErrors,
     ) -> Option<SnapshotSchedule> {
-        let keys = (self.clusters, self.tags);
-        let selector = selector::read(path, keys, WithoutKeys::Rejected, clusters, problems);
+        let selector = selector::read(
+            path,
+            self.clusters,
+            self.tags,
+            WithoutKeys::Rejected,
+            clusters,
+            errors,
+        );
         for name in &self.storage {
             let Some(storage) = storages.iter().find(|storage| storage.name == *name) else {
-                let problem = format!("there is no [[storage]] block named \"{name}\"");
-                problems.add(format_args!("{path}.storage"), problem);
+                let message = format!("there is no [[storage]] block named \"{name}\"");
+                errors.add(format_args!("{path}.storage"), message);
                 continue;
             };
-            let scheduled = clusters.iter().filter(|it| it.is_selected_by(&selector));
-            for cluster in scheduled.filter(|it| !it.is_selected_by(&storage.selector)) {
-                let problem = format!(
+            let scheduled = clusters
+                .iter()
+                .filter(|cluster| cluster.is_selected_by(&selector));
+            for cluster in scheduled.filter(|cluster| !cluster.is_selected_by(&storage.selector)) {
+                let message = format!(
                     "\"{name}\" is not for the cluster \"{}\"; change clusters or tags of the \
                      schedule or of the storage",
                     cluster.name()
                 );
-                problems.add(format_args!("{path}.storage"), problem);
+                errors.add(format_args!("{path}.storage"), message);
             }
         }
-        problems.check_span(format_args!("{path}.jitter"), self.jitter, 0..=DAY_MS);
-        if self.keep == Some(KeepRule::default()) {
-            let problem = "expected a number above 0 for last, daily, weekly or monthly";
-            problems.add(format_args!("{path}.keep"), problem);
+        errors.check_span(format_args!("{path}.jitter"), self.jitter, 0..=DAY_MS);
+        if self.keep == Some(KeepSection::default()) {
+            let message = "expected a number above 0 for last, daily, weekly or monthly";
+            errors.add(format_args!("{path}.keep"), message);
         }
         for (key, span) in [
             ("alert_after", self.alert_after),
             ("restore_test_within", self.restore_test_within),
         ] {
-            if span.is_some_and(|it| it.ms == 0) {
-                problems.add(format_args!("{path}.{key}"), "expected a duration above 0");
+            if span.is_some_and(|span| span.ms == 0) {
+                errors.add(format_args!("{path}.{key}"), "expected a duration above 0");
             }
         }
-        if let Err(problem) = Recipients::parse(self.encrypt_to.clone()) {
-            problems.add(format_args!("{path}.encrypt_to"), problem);
+        if let Err(message) = Recipients::parse(self.encrypt_to.clone()) {
+            errors.add(format_args!("{path}.encrypt_to"), message);
         }
         let time_zone = self.time_zone.as_deref().unwrap_or("UTC");
         let timing = Schedule::new(&self.cron, time_zone, self.jitter.ms);
-        let timing = timing.map_err(|(key, problem)| {
-            problems.add(format_args!("{path}.{key}"), problem);
+        let timing = timing.map_err(|(key, message)| {
+            errors.add(format_args!("{path}.{key}"), message);
         });
         Some(SnapshotSchedule {
             name: self.name,
             selector,
             timing: timing.ok()?,
             storage: self.storage,
-            keep: self.keep,
+            keep: self.keep.map(KeepRule::from),
             encrypt_to: self.encrypt_to,
-            alert_after_ms: self.alert_after.map(|it| it.ms),
-            restore_test_within_ms: self.restore_test_within.map(|it| it.ms),
+            alert_after_ms: self.alert_after.map(|span| span.ms),
+            restore_test_within_ms: self.restore_test_within.map(|span| span.ms),
         })
     }
 }

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use url::Url;
 
 use super::{
-    Cluster, Problems,
+    ConfiguredCluster, KeyErrors,
     audit::is_plain_name,
     selector::{self, WithoutKeys},
 };
@@ -29,18 +29,21 @@ pub struct StorageSection {
 
 pub fn read(
     sections: Vec<StorageSection>,
-    clusters: &[Cluster],
-    problems: &mut Problems,
+    clusters: &[ConfiguredCluster],
+    errors: &mut KeyErrors,
 ) -> Vec<StorageSettings> {
-    problems.check_unique("storage", sections.iter().map(|it| it.name.as_str()));
+    errors.check_unique(
+        "storage",
+        sections.iter().map(|section| section.name.as_str()),
+    );
     let mut storages: Vec<StorageSettings> = Vec::new();
     for (index, section) in sections.into_iter().enumerate() {
         let path = format!("storage[{index}]");
         if !is_plain_name(&section.name) {
-            let problem = "expected letters, digits, - and _, like \"backups\"";
-            problems.add(format_args!("{path}.name"), problem);
+            let message = "expected letters, digits, - and _, like \"backups\"";
+            errors.add(format_args!("{path}.name"), message);
         }
-        storages.extend(section.settings(&path, clusters, problems));
+        storages.extend(section.settings(&path, clusters, errors));
     }
     storages
 }
@@ -49,31 +52,37 @@ impl StorageSection {
     fn settings(
         self,
         path: &str,
-        clusters: &[Cluster],
-        problems: &mut Problems,
+        clusters: &[ConfiguredCluster],
+        errors: &mut KeyErrors,
     ) -> Option<StorageSettings> {
-        let keys = (self.clusters, self.tags);
-        let selector = selector::read(path, keys, WithoutKeys::AllClusters, clusters, problems);
+        let selector = selector::read(
+            path,
+            self.clusters,
+            self.tags,
+            WithoutKeys::AllClusters,
+            clusters,
+            errors,
+        );
         let url = Url::parse(&self.url).ok();
         let has_credentials = |url: &Url| !url.username().is_empty() || url.password().is_some();
         let url = url.filter(|url| !has_credentials(url) && StorageSettings::supports(url));
         if url.is_none() {
-            let problem = "expected a URL like \"s3://bucket/prefix\", \"gs://…\", \"az://…\" or \
+            let message = "expected a URL like \"s3://bucket/prefix\", \"gs://…\", \"az://…\" or \
                            \"file:///srv/backups\", without credentials";
-            problems.add(format_args!("{path}.url"), problem);
+            errors.add(format_args!("{path}.url"), message);
         }
         let endpoint = self.endpoint.map(|text| {
             let endpoint = Url::parse(&text).ok().filter(protected);
             if endpoint.is_none() {
-                let problem = "expected a URL like \"https://s3.example:9000\"; http only on this \
+                let message = "expected a URL like \"https://s3.example:9000\"; http only on this \
                                machine";
-                problems.add(format_args!("{path}.endpoint"), problem);
+                errors.add(format_args!("{path}.endpoint"), message);
             }
             endpoint
         });
         if self.access_key_file.is_some() && self.secret_key_file.is_none() {
-            let problem = "missing; access_key_file needs it";
-            problems.add(format_args!("{path}.secret_key_file"), problem);
+            let message = "missing; access_key_file needs it";
+            errors.add(format_args!("{path}.secret_key_file"), message);
         }
         Some(StorageSettings {
             name: self.name,

@@ -27,11 +27,11 @@ const WORKER: &str = "stream.js";
 
 pub struct Asset {
     pub name: &'static str,
-    pub content: Content,
+    pub content: AssetContent,
 }
 
 /// Where compression helps, only the compressed versions are embedded. This makes the program smaller.
-pub enum Content {
+pub enum AssetContent {
     Plain(&'static [u8]),
     Compressed {
         brotli: &'static [u8],
@@ -146,22 +146,22 @@ fn choose(index: usize, file: &Asset, headers: &HeaderMap) -> (Bytes, Option<Enc
         .collect();
     let accepts = |name: &str| accepted.iter().any(|item| takes(item, name));
     match file.content {
-        Content::Plain(body) => (Bytes::from_static(body), None),
-        Content::Compressed { brotli, .. } if accepts("br") => (
+        AssetContent::Plain(body) => (Bytes::from_static(body), None),
+        AssetContent::Compressed { brotli, .. } if accepts("br") => (
             Bytes::from_static(brotli),
             Some(Encoding {
                 name: "br",
                 mark: "-br",
             }),
         ),
-        Content::Compressed { gzip, .. } if accepts("gzip") => (
+        AssetContent::Compressed { gzip, .. } if accepts("gzip") => (
             Bytes::from_static(gzip),
             Some(Encoding {
                 name: "gzip",
                 mark: "-gz",
             }),
         ),
-        Content::Compressed { .. } => (decompressed(index), None),
+        AssetContent::Compressed { .. } => (decompressed(index), None),
     }
 }
 
@@ -169,8 +169,8 @@ fn choose(index: usize, file: &Asset, headers: &HeaderMap) -> (Bytes, Option<Enc
 fn decompressed(index: usize) -> Bytes {
     static FILES: LazyLock<Vec<Bytes>> = LazyLock::new(|| {
         let content = |file: &Asset| match file.content {
-            Content::Plain(content) => Bytes::from_static(content),
-            Content::Compressed { gzip, .. } => decompress(gzip),
+            AssetContent::Plain(content) => Bytes::from_static(content),
+            AssetContent::Compressed { gzip, .. } => decompress(gzip),
         };
         table::FILES.iter().map(content).collect()
     });
@@ -201,7 +201,7 @@ fn tag(index: usize) -> &'static str {
     static TAGS: OnceLock<Vec<String>> = OnceLock::new();
     let tags = TAGS.get_or_init(|| {
         let tag = |file: &Asset| match file.content {
-            Content::Plain(bytes) | Content::Compressed { gzip: bytes, .. } => {
+            AssetContent::Plain(bytes) | AssetContent::Compressed { gzip: bytes, .. } => {
                 format!("{:.16x}", Sha256::digest(bytes))
             }
         };

@@ -10,7 +10,10 @@ use axum::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorate_app::{pages::audit::query::AuditQuery, session::Visitor};
 use quorate_control::{Format, Language, Operator};
-use quorate_model::{ClusterName, Permission, audit::Filter};
+use quorate_model::{
+    ClusterName, Permission,
+    audit::{AuditAction, Filter},
+};
 
 use crate::http::{downloads, guards::problems::HttpError, state::Console};
 
@@ -35,12 +38,12 @@ pub async fn export_by_form(
     let filter = AuditQuery::read(field).filter(console.control.now());
     let format = field("format").and_then(|format| Format::parse(&format));
     let format = format.ok_or_else(|| HttpError::malformed("`format` is not valid.", FORMATS))?;
-    let language = field("language").and_then(|it| Language::parse(&it));
+    let language = field("language").and_then(|code| Language::parse(&code));
     // Empty in the form: up to now.
     let size = field("size").filter(|size| !size.trim().is_empty());
     let size = size.map(|size| number(size.trim())).transpose()?;
-    let form = (language.unwrap_or_default(), format);
-    export(&console, &operator, form, &filter, size).await
+    let language = language.unwrap_or_default();
+    export(&console, &operator, language, format, &filter, size).await
 }
 
 /// The proof of one entry, from the entry's page.
@@ -69,14 +72,20 @@ pub fn number(seq: &str) -> Result<u64, HttpError> {
 pub async fn export(
     console: &Console,
     operator: &Operator,
-    (language, format): (Language, Format),
+    language: Language,
+    format: Format,
     filter: &Filter,
     size: Option<u64>,
 ) -> Result<Response, HttpError> {
     let slot = downloads::take_slot(console, operator).await?;
     let cluster = filter.cluster.as_deref().map(ClusterName::from);
-    let needed = (Permission::ReadAudit, cluster);
-    let check_permission = downloads::check_permission(console, operator, needed, "audit_exported");
+    let check_permission = downloads::check_permission(
+        console,
+        operator,
+        Permission::ReadAudit,
+        cluster,
+        AuditAction::AuditExported,
+    );
     let audit_log = &console.control.audit_log;
     let export = audit_log
         .export_in(operator, language, format, filter, size)

@@ -69,14 +69,24 @@ pub async fn metrics(
     )];
     let metrics = console.metrics.clone();
     let is_active = console.control.is_active();
-    let instance = instance_metrics(is_active, is_active);
+    let instance = InstanceGauges {
+        is_active,
+        can_be_active: is_active,
+    }
+    .render();
     // Without the database, no token can be checked.
     if is_active && headers.contains_key(header::AUTHORIZATION) {
         let operator = bearer::operator(&console, &headers, Source::default()).await?;
         let clusters = console.control.monitor.fleet(&operator);
-        let visible: HashSet<&str> = clusters.iter().map(|it| it.name.as_str()).collect();
+        let visible: HashSet<&str> = clusters
+            .iter()
+            .map(|cluster| cluster.name.as_str())
+            .collect();
         let all = ClusterSelector::all();
-        let sees_all = operator.grants.iter().any(|it| it.selector.includes(&all));
+        let sees_all = operator
+            .grants
+            .iter()
+            .any(|grant| grant.selector.includes(&all));
         let is_visible = |sample: &str| {
             // The series of a cluster outlast its removal, and would keep its alerts firing.
             match sample.split_once("cluster=\"") {
@@ -94,11 +104,19 @@ pub async fn metrics(
     Ok((kind, [&text, instance.as_bytes()].concat()).into_response())
 }
 
-/// Whether this instance is the active one, and whether it could be: a standby needs the database and the
-/// signing key.
-pub fn instance_metrics(is_active: bool, is_eligible: bool) -> String {
-    let gauge = |name, value| format!("# TYPE {name} gauge\n{name} {}\n", u8::from(value));
-    gauge("quorate_active", is_active) + &gauge("quorate_can_be_active", is_eligible)
+#[derive(Clone, Copy)]
+pub struct InstanceGauges {
+    pub is_active: bool,
+    /// A standby needs the database and the signing key.
+    pub can_be_active: bool,
+}
+
+impl InstanceGauges {
+    pub fn render(self) -> String {
+        let gauge = |name, value| format!("# TYPE {name} gauge\n{name} {}\n", u8::from(value));
+        gauge("quorate_active", self.is_active)
+            + &gauge("quorate_can_be_active", self.can_be_active)
+    }
 }
 
 /// The table of limits as metrics.

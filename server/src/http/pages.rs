@@ -23,7 +23,8 @@ const PAGE_LIMIT: usize = 32 * 1024 * 1024;
 
 /// The context of every page and server function.
 pub fn context(console: &Console, visitor: &Visitor) -> impl Fn() + Clone + Send + Sync + 'static {
-    let (console, visitor) = (console.clone(), visitor.clone());
+    let console = console.clone();
+    let visitor = visitor.clone();
     move || {
         provide_context(console.control.clone());
         provide_context(visitor.clone());

@@ -12,7 +12,7 @@ use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use quorate_app::static_page;
 
 use crate::http::{
-    auth::signed_in::SignedIn,
+    auth::authentication::SignedIn,
     state::Console,
     static_pages::{frame, html},
 };
@@ -49,8 +49,8 @@ fn render(markdown: &str) -> String {
 }
 
 fn anchor(heading: &str) -> String {
-    let words = heading.split(|it: char| !it.is_alphanumeric());
-    let words: Vec<&str> = words.filter(|it| !it.is_empty()).collect();
+    let words = heading.split(|character: char| !character.is_alphanumeric());
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
     words.join("-").to_lowercase()
 }
 
@@ -65,9 +65,9 @@ mod tests {
     #[test]
     fn every_link_has_its_heading() {
         let links = BODY.split("href=\"").skip(1);
-        let links = links.map(|it| it.split_once('"').unwrap().0.strip_prefix('#').unwrap());
+        let links = links.map(|link| link.split_once('"').unwrap().0.strip_prefix('#').unwrap());
         let sections = [QuorumIsLost, TheClusterHasSplit, TheDataWentBack];
-        for anchor in links.chain(sections.map(|it| it.anchor())) {
+        for anchor in links.chain(sections.map(|section| section.anchor())) {
             assert!(BODY.contains(&format!(" id=\"{anchor}\"")), "{anchor}");
         }
     }

@@ -62,8 +62,10 @@ pub fn local_path(next: &str) -> String {
 /// A page that continues to `place` at the sign-on provider or proxy `name`, because the response
 /// to a form must not redirect to another host.
 pub fn sign_out_page(place: &str, name: &str) -> Response {
-    let (place, name) = (escaped(place), escaped(name));
-    let (title, sentence) = (words::SIGNED_OUT_HERE, words::SIGN_OUT_GOES_ON);
+    let place = escaped(place);
+    let name = escaped(name);
+    let title = words::SIGNED_OUT_HERE;
+    let sentence = words::SIGN_OUT_GOES_ON;
     let html = format!(
         "<!DOCTYPE html><html lang=\"en\"><head><meta charset=\"utf-8\">\
          <meta http-equiv=\"refresh\" content=\"0; url={place}\"><title>{title}</title></head>\

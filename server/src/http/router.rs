@@ -7,7 +7,7 @@ use axum::{
     extract::{DefaultBodyLimit, Request},
     http::{Extensions, HeaderMap, Uri, header},
     middleware::{from_fn, from_fn_with_state},
-    routing::{MethodRouter, get, post},
+    routing::{get, post},
 };
 use leptos_axum::generate_route_list;
 use quorate_limits::REQUEST_BODY;
@@ -21,56 +21,15 @@ use crate::http::{
     assets, audit_files,
     auth::{authentication, break_glass, oidc_sign_in, sessions, sign_in, step_up},
     downloads,
-    forms::{acknowledgement, approval, erasure, maintenance, plan, policy, recovery, schedule},
+    forms::{acknowledgement, buttons, erasure, recovery},
     guards::{cross_site, headers, inactive, oversize, problems, request},
     health,
     live::events,
-    pages, recovery_guide, rest, server_functions,
+    pages, recovery_guide, rest,
+    route::{Route, router_of},
+    server_functions,
     state::Console,
 };
-
-/// One method of one path. Tests count the routes in these tables.
-pub struct Route {
-    method: &'static str,
-    path: &'static str,
-    handler: MethodRouter<Console>,
-}
-
-impl Route {
-    pub const fn get(path: &'static str, handler: MethodRouter<Console>) -> Self {
-        Self {
-            method: "GET",
-            path,
-            handler,
-        }
-    }
-
-    pub const fn post(path: &'static str, handler: MethodRouter<Console>) -> Self {
-        Self {
-            method: "POST",
-            path,
-            handler,
-        }
-    }
-
-    pub const fn put(path: &'static str, handler: MethodRouter<Console>) -> Self {
-        Self {
-            method: "PUT",
-            path,
-            handler,
-        }
-    }
-
-    pub const fn name(&self) -> (&'static str, &'static str) {
-        (self.method, self.path)
-    }
-}
-
-/// A router with the routes of a table.
-pub fn of(routes: Vec<Route>) -> Router<Console> {
-    let add = |router: Router<Console>, route: Route| router.route(route.path, route.handler);
-    routes.into_iter().fold(Router::new(), add)
-}
 
 /// Routes without authentication.
 fn public_routes() -> Vec<Route> {
@@ -105,7 +64,7 @@ fn session_routes() -> Vec<Route> {
         Route::post("/sign-in", post(sign_in::by_password)),
         Route::get("/step-up/{id}", get(step_up::page)),
         Route::post("/step-up/{id}", post(step_up::answer)),
-        Route::get("/step-up/{id}/sign-in", get(step_up::fresh_sign_in::begin)),
+        Route::get("/step-up/{id}/sign-in", get(oidc_sign_in::begin_step_up)),
         Route::get("/access/passkeys", get(step_up::passkeys::list)),
         Route::post("/access/passkeys", post(step_up::passkeys::start)),
         Route::get(
@@ -120,17 +79,20 @@ fn session_routes() -> Vec<Route> {
         Route::post("/audit/acknowledge", post(acknowledgement::by_form)),
         Route::post("/sign-out", post(sign_in::out)),
         Route::post("/password", post(sign_in::password)),
-        Route::post("/maintenance/{id}/end", post(maintenance::by_form)),
-        Route::post("/plans/{id}/decision", post(plan::by_form)),
+        Route::post("/maintenance/{id}/end", post(buttons::end_maintenance)),
+        Route::post("/plans/{id}/decision", post(buttons::decide_plan)),
         Route::post(
             "/plans/{id}/snapshot",
             post(recovery::upload).layer(DefaultBodyLimit::disable()),
         ),
-        Route::post("/clusters/{name}/policy", post(policy::by_form)),
+        Route::post("/clusters/{name}/policy", post(buttons::control_policy)),
         Route::get("/clusters/{name}/recovery", get(recovery::page)),
         Route::post("/clusters/{name}/recovery", post(recovery::start)),
-        Route::post("/changes/{id}/decision", post(approval::by_form)),
-        Route::post("/snapshots/schedules/{name}", post(schedule::by_form)),
+        Route::post("/changes/{id}/decision", post(buttons::decide_change)),
+        Route::post(
+            "/snapshots/schedules/{name}",
+            post(buttons::control_schedule),
+        ),
     ]
 }
 
@@ -140,7 +102,8 @@ pub fn listed() -> Vec<(&'static str, String)> {
     let own = public_routes()
         .into_iter()
         .chain(session_routes())
-        .map(|route| (route.method, route.path.to_owned()));
+        .map(|route| route.name())
+        .map(|(method, path)| (method, path.to_owned()));
     let rest = rest::listed()
         .into_iter()
         .map(|(method, path)| (method, format!("/api/v1{path}")));
@@ -160,7 +123,7 @@ pub fn build(console: &Console, life: std::time::Duration) -> Router {
         .nest("/api/v1", rest::routes(console))
         .merge(with_session(console, life))
         .layer(from_fn_with_state(console.clone(), inactive::refuse));
-    of(public_routes())
+    router_of(public_routes())
         .merge(with_database)
         // `oversize` limits each body, with an exception that this limit would not make.
         .layer(DefaultBodyLimit::disable())
@@ -185,7 +148,7 @@ fn compresses() -> impl Predicate {
 /// All routes with a browser session.
 fn with_session(console: &Console, life: std::time::Duration) -> Router<Console> {
     let functions = Router::new().route("/api/ui/{*function}", post(server_functions::call));
-    let mut router = of(session_routes()).merge(functions);
+    let mut router = router_of(session_routes()).merge(functions);
     for path in page_paths().into_iter().filter(|path| path != "/sign-in") {
         router = router.route(&path, get(pages::page));
     }

@@ -1,20 +1,22 @@
 //! The shared state of all routes.
 
-use std::{ops::Deref, sync::Arc, time::Duration};
+use std::{
+    ops::Deref,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use metrics_exporter_prometheus::PrometheusHandle;
 use quorate_app::{assets::Assets, base::BasePath};
 use quorate_control::Control;
 use quorate_limits::{STREAM_PAGES, STREAMS, Slots};
+use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use url::Url;
 
 use crate::{
-    http::{
-        auth::sessions, cached_value::CachedValue, downloads::Downloads,
-        live::live_documents::LiveDocuments, rest::Evictions,
-    },
+    http::{download_slots::Downloads, evictions::Evictions, live::live_documents::LiveDocuments},
     identity::{Identity, TrustedProxies},
 };
 
@@ -26,9 +28,9 @@ pub struct ProxySettings {
 
 /// Cheap to clone.
 #[derive(Clone)]
-pub struct Console(Arc<Shared>);
+pub struct Console(Arc<ConsoleState>);
 
-pub struct Shared {
+pub struct ConsoleState {
     pub control: Control,
     /// How users are identified.
     pub identity: Identity,
@@ -69,7 +71,7 @@ impl Console {
         metrics: PrometheusHandle,
     ) -> Self {
         let closing = CancellationToken::new();
-        Self(Arc::new(Shared {
+        Self(Arc::new(ConsoleState {
             control,
             identity,
             proxies: proxy_settings.proxies,
@@ -94,7 +96,7 @@ impl Console {
     /// link, whatever the identity mode elsewhere.
     #[must_use]
     pub fn for_break_glass(&self) -> Self {
-        Self(Arc::new(Shared {
+        Self(Arc::new(ConsoleState {
             control: self.control.clone(),
             identity: Identity::BreakGlass,
             proxies: None,
@@ -119,8 +121,12 @@ impl Console {
     #[must_use]
     pub fn cookie_name(&self) -> &'static str {
         match self.identity {
-            Identity::BreakGlass => sessions::BREAK_GLASS_COOKIE,
-            _ => sessions::cookie_name(self.secure),
+            // Browsers separate cookies by host, not by port: this name avoids overwriting another
+            // session on this machine.
+            Identity::BreakGlass => "quorate-break-glass",
+            // The prefix binds the cookie to this host, and requires https.
+            _ if self.secure => "__Host-quorate",
+            _ => "quorate",
         }
     }
 
@@ -137,9 +143,68 @@ impl Console {
 }
 
 impl Deref for Console {
-    type Target = Shared;
+    type Target = ConsoleState;
 
-    fn deref(&self) -> &Shared {
+    fn deref(&self) -> &ConsoleState {
         &self.0
+    }
+}
+
+const KEPT: Duration = Duration::from_secs(1);
+
+/// A value that anyone may request, computed at most once a second.
+///
+/// Cheap to clone; clones share the value.
+#[derive(Clone)]
+pub struct CachedValue<T>(Arc<Mutex<Option<(Instant, T)>>>);
+
+impl<T> Default for CachedValue<T> {
+    fn default() -> Self {
+        Self(Arc::default())
+    }
+}
+
+impl<T: Clone + Send + 'static> CachedValue<T> {
+    /// The current value. Concurrent callers wait for the same computation, which continues even if
+    /// its caller disconnects: otherwise the next one would start again. `None` if it panicked.
+    pub async fn get(&self, make: impl Future<Output = T> + Send + 'static) -> Option<T> {
+        let shared = Arc::clone(&self.0);
+        let current = async move {
+            let mut kept = shared.lock().await;
+            if let Some((made, value)) = &*kept
+                && made.elapsed() < KEPT
+            {
+                return value.clone();
+            }
+            let value = make.await;
+            *kept = Some((Instant::now(), value.clone()));
+            value
+        };
+        tokio::spawn(current).await.ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    };
+
+    use super::CachedValue;
+
+    #[tokio::test]
+    async fn makes_value_once_for_many_callers() {
+        let shared = CachedValue::default();
+        let made = Arc::new(AtomicU32::new(0));
+        let ask = || {
+            let made = Arc::clone(&made);
+            shared.get(async move {
+                tokio::task::yield_now().await;
+                made.fetch_add(1, Ordering::Relaxed)
+            })
+        };
+        let values = futures::future::join_all((0..100).map(|_| ask())).await;
+        assert_eq!(values, vec![Some(0); 100]);
     }
 }

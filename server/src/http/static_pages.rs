@@ -54,7 +54,8 @@ pub fn failure(
     error: ControlError,
     back: &str,
 ) -> Response {
-    let (frame, problem) = (frame(console, headers), problem_of(error));
+    let frame = frame(console, headers);
+    let problem = problem_of(error);
     let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     html(
         status,

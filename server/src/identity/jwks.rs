@@ -137,7 +137,7 @@ struct Jwk {
 /// The keys of a set that can verify signatures; skips all others.
 ///
 /// # Errors
-/// Describes the problem if this is not a key set, or has too many keys or no usable ones.
+/// Describes the error if this is not a key set, or has too many keys or no usable ones.
 pub fn read(bytes: &[u8]) -> Result<Vec<Key>, String> {
     if bytes.len() > MAX_SIZE {
         return Err("is too large".to_owned());
@@ -165,7 +165,8 @@ fn one(value: serde_json::Value) -> Option<Key> {
     };
     let bytes = |text: &Option<String>| URL_SAFE_NO_PAD.decode(text.as_deref()?).ok();
     let point = |length: usize| {
-        let (x, y) = (bytes(&jwk.x)?, bytes(&jwk.y)?);
+        let x = bytes(&jwk.x)?;
+        let y = bytes(&jwk.y)?;
         (x.len() == length && y.len() == length).then(|| [&[4], &*x, &*y].concat())
     };
     let material = match (jwk.kty.as_str(), jwk.crv.as_deref()) {

@@ -54,10 +54,10 @@ impl Default for KeyTimeouts {
 
 /// Cheap to clone.
 #[derive(Clone, Debug)]
-pub struct KeySource(Arc<Shared>);
+pub struct KeySource(Arc<KeyCache>);
 
 #[derive(Debug)]
-struct Shared {
+struct KeyCache {
     location: KeyLocation,
     timeouts: KeyTimeouts,
     client: Client,
@@ -70,7 +70,7 @@ impl KeySource {
     /// Reads a file immediately, so that an invalid one prevents the start; a URL only when needed.
     ///
     /// # Errors
-    /// The problem of the file or of the system's TLS.
+    /// The error of the file or of the system's TLS.
     pub fn new(location: KeyLocation, timeouts: KeyTimeouts) -> Result<Self, String> {
         let client = http::client(timeouts.answer)
             .map_err(|error| format!("cannot request keys: {error}"))?;
@@ -81,7 +81,7 @@ impl KeySource {
             let keys = jwks::read(&bytes).map_err(|wrong| format!("{} {wrong}", path.display()))?;
             cached = dated(keys);
         }
-        Ok(Self(Arc::new(Shared {
+        Ok(Self(Arc::new(KeyCache {
             location,
             timeouts,
             client,
@@ -102,7 +102,8 @@ impl KeySource {
         let (found, age) = self.cached(kid);
         if !found.is_empty() && age.is_some_and(|age| age < timeouts.valid_for) {
             if age.is_some_and(|age| age >= timeouts.refresh_after) {
-                let (source, kid) = (self.clone(), kid.to_owned());
+                let source = self.clone();
+                let kid = kid.to_owned();
                 // In the background, because the cached keys are still valid.
                 tokio::spawn(async move { source.refresh(&kid, timeouts.refresh_after).await });
             }

@@ -127,7 +127,8 @@ impl TrustedHeaders {
             Some(name) => presented.one(name),
             None => Ok(None),
         };
-        let (name, email) = (text(&names.name)?, text(&names.email)?);
+        let name = text(&names.name)?;
+        let email = text(&names.email)?;
         let groups = text(&names.groups)?;
         let Some(user) = presented.one(&names.user)? else {
             return Ok(None);

@@ -76,8 +76,10 @@ const ALWAYS: usize = 3;
 
 fn facts(picture: &Picture) -> Facts {
     let quorum = &picture.quorum;
-    let members = picture.members.iter();
-    let learners = members.filter(|member| member.role == Role::Learner);
+    let learners = picture
+        .members
+        .iter()
+        .filter(|member| member.role == Role::Learner);
     let leader = picture.leader.as_ref().map(|id| {
         let member = picture.members.iter().find(|member| member.id == *id);
         member.map_or_else(|| id.to_string(), |member| member.name.clone())

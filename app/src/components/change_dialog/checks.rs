@@ -1,6 +1,7 @@
 //! The results of the checks, in the preview's order: worst first.
 
 use leptos::prelude::*;
+use quorate_domain::text::level_label;
 use quorate_model::{Check, Level};
 
 use crate::{components::unbroken::whole_ports, words::actions as words};
@@ -52,7 +53,7 @@ pub fn line(result: Level, text: &str) -> AnyView {
         <li class="check" data-level=level>
             <span class="check-mark" aria-hidden="true">{words::level_mark(result)}</span>
             <span>
-                <span class="unseen">{format!("{}: ", words::level(result))}</span>
+                <span class="unseen">{format!("{}: ", level_label(result))}</span>
                 {whole_ports(text)}
             </span>
         </li>

@@ -8,9 +8,9 @@ use leptos::{
 use quorate_domain::{change::PreviewBasis, preflight};
 use quorate_model::{Action, Change, ClusterView, Level, MemberId, Preview, Timestamp, Verb};
 
-use super::draft::{ActionInput, Draft, PreviewStatus, non_empty};
+use super::draft::{ActionInput, ChangeForm, PreviewStatus, non_empty};
 use crate::{
-    api::{self, Failure},
+    api::{self, RequestFailure},
     live::{Live, use_live},
 };
 
@@ -23,7 +23,7 @@ pub enum PreviewRequest {
     /// The address is still missing.
     NoAddress,
     Loading,
-    Failed(Box<Failure>),
+    Failed(Box<RequestFailure>),
     /// The preview that the operator decides on. It does not change until they review again.
     Ready(Box<Preview>),
 }
@@ -59,7 +59,7 @@ pub struct DialogState {
     pub typed_name: RwSignal<String>,
     pub sending: RwSignal<bool>,
     /// Why the server rejected the change.
-    pub rejection: RwSignal<Option<Failure>>,
+    pub rejection: RwSignal<Option<RequestFailure>>,
     pub change: RwSignal<Option<Change>>,
     /// The change is running, but its state cannot be read at the moment.
     pub is_stale: RwSignal<bool>,
@@ -120,7 +120,7 @@ impl DialogState {
         self.preview.set(PreviewRequest::Loading);
         self.rejection.set(None);
         spawn_local(async move {
-            let response = api::preview::preview(self.cluster(), action).await;
+            let response = api::change::preview(self.cluster(), action).await;
             if self.request_count.try_get_value() != Some(request_count) {
                 return;
             }
@@ -162,7 +162,7 @@ impl DialogState {
         }
         self.sending.set(true);
         self.rejection.set(None);
-        let request = api::submit::SubmitRequest {
+        let request = api::change::SubmitRequest {
             cluster: self.cluster(),
             action: preview.action,
             fingerprint: preview.fingerprint,
@@ -171,7 +171,7 @@ impl DialogState {
             key: self.key.get_value(),
         };
         spawn_local(async move {
-            let response = api::submit::submit(request).await;
+            let response = api::change::submit(request).await;
             // `None`: the dialog was closed in the meantime; the change is listed under Changes.
             if self.sending.try_set(false).is_some() {
                 return;
@@ -190,7 +190,7 @@ impl DialogState {
         Effect::new(move |_| {
             let Some(id) = self
                 .change
-                .with(|change| change.as_ref().map(|it| it.id.clone()))
+                .with(|change| change.as_ref().map(|change| change.id.clone()))
             else {
                 return;
             };
@@ -224,7 +224,7 @@ impl DialogState {
     fn poll_change(self) {
         let id = self
             .change
-            .try_with_untracked(|it| it.as_ref().map(|it| it.id.0.clone()));
+            .try_with_untracked(|change| change.as_ref().map(|change| change.id.0.clone()));
         let Some(Some(id)) = id else { return };
         spawn_local(async move {
             let response = api::change::change(id).await;
@@ -291,10 +291,11 @@ impl DialogState {
             PreviewRequest::Failed(_) => PreviewStatus::Failed,
             PreviewRequest::Ready(preview) => PreviewStatus::Ready(worst(preview)),
         });
-        let (reason, ticket, typed_name) =
-            (self.reason.get(), self.ticket.get(), self.typed_name.get());
+        let reason = self.reason.get();
+        let ticket = self.ticket.get();
+        let typed_name = self.typed_name.get();
         let name = self.name.get_value();
-        let draft = Draft {
+        let draft = ChangeForm {
             preview,
             moved: !self.moved().is_empty(),
             sending: self.sending.get(),

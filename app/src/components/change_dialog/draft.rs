@@ -79,7 +79,7 @@ pub enum PreviewStatus {
 
 /// Everything that enables or disables the confirm button.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Draft<'a> {
+pub struct ChangeForm<'a> {
     pub preview: PreviewStatus,
     pub moved: bool,
     pub sending: bool,
@@ -89,7 +89,7 @@ pub struct Draft<'a> {
     pub name: Option<(&'a str, &'a str)>,
 }
 
-impl Draft<'_> {
+impl ChangeForm<'_> {
     /// The first reason why the change cannot be confirmed; `None` if it can.
     #[must_use]
     pub fn disabled_reason(&self) -> Option<&'static str> {
@@ -127,7 +127,7 @@ impl Draft<'_> {
 mod tests {
     use super::*;
 
-    const READY: Draft<'static> = Draft {
+    const READY: ChangeForm<'static> = ChangeForm {
         preview: PreviewStatus::Ready(Level::Warn),
         moved: false,
         sending: false,
@@ -146,70 +146,70 @@ mod tests {
         let long = "x".repeat(words::REASON_LIMIT + 1);
         let cases = [
             (
-                Draft {
+                ChangeForm {
                     preview: PreviewStatus::NoAddress,
                     ..READY
                 },
                 words::WHY_ADDRESS,
             ),
             (
-                Draft {
+                ChangeForm {
                     preview: PreviewStatus::Loading,
                     ..READY
                 },
                 words::WHY_LOADING,
             ),
             (
-                Draft {
+                ChangeForm {
                     preview: PreviewStatus::Failed,
                     ..READY
                 },
                 words::WHY_NO_PREVIEW,
             ),
             (
-                Draft {
+                ChangeForm {
                     preview: PreviewStatus::Ready(Level::Refuse),
                     ..READY
                 },
                 words::WHY_REFUSED,
             ),
             (
-                Draft {
+                ChangeForm {
                     moved: true,
                     ..READY
                 },
                 words::WHY_MOVED,
             ),
             (
-                Draft {
+                ChangeForm {
                     sending: true,
                     ..READY
                 },
                 words::WHY_SENDING,
             ),
             (
-                Draft {
+                ChangeForm {
                     reason: "  ",
                     ..READY
                 },
                 words::WHY_REASON,
             ),
             (
-                Draft {
+                ChangeForm {
                     reason: &long,
                     ..READY
                 },
                 words::WHY_REASON_LONG,
             ),
             (
-                Draft {
+                ChangeForm {
                     ticket: &long,
                     ..READY
                 },
                 words::WHY_TICKET_LONG,
             ),
             (
-                Draft {
+                ChangeForm {
                     name: Some(("node-2", "node-")),
                     ..READY
                 },
@@ -224,7 +224,7 @@ mod tests {
     #[test]
     fn removal_needs_the_exact_name() {
         assert_eq!(
-            Draft {
+            ChangeForm {
                 name: Some(("node-2", " node-2 ")),
                 ..READY
             }
@@ -232,7 +232,7 @@ mod tests {
             None
         );
         assert!(
-            Draft {
+            ChangeForm {
                 name: Some(("node-2", "NODE-2")),
                 ..READY
             }

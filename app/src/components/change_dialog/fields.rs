@@ -2,7 +2,7 @@
 
 use leptos::{ev, prelude::*};
 use quorate_domain::{preflight, text};
-use quorate_model::{Action, ClusterView, Level, MemberId, Verb, capability};
+use quorate_model::{Action, ClusterView, Level, MemberId, MemberIds, Verb, capability};
 
 use super::dialog_state::DialogState;
 use crate::{components::text_field::TextField, words::actions as words};
@@ -23,7 +23,8 @@ fn address(state: DialogState) -> AnyView {
         state.load_preview();
     };
     let kind = state.view.with_value(|view| view.kind);
-    let (id_label, id_hint) = words::expected_id(kind.membership_rules().needs_id_to_add);
+    let (id_label, id_hint) =
+        words::expected_id(kind.membership_rules().ids == MemberIds::Required);
     let (address_hint, example) = text::of_backend(kind).address_hint();
     view! {
         <form
@@ -89,7 +90,7 @@ fn target(state: DialogState) -> AnyView {
 /// Whether the backend lets the target of a transfer be chosen.
 #[must_use]
 pub fn may_choose(view: &ClusterView) -> bool {
-    capability::of(&view.capabilities, Verb::Transfer).is_none_or(|it| it.target)
+    capability::of(&view.capabilities, Verb::Transfer).is_none_or(|transfer| transfer.target)
 }
 
 /// The possible new leaders: every voter except the leader.

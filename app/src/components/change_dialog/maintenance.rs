@@ -10,10 +10,10 @@ use quorate_model::{
 
 use super::{
     draft::PreviewStatus,
-    request::{Request, expect_field, footer, members, select, zones},
+    request::{MemberChoice, RequestForm, expect_field, footer, members, select, zones},
 };
 use crate::{
-    api::{self, Failure},
+    api::{self, RequestFailure},
     components::{
         notice::problem_notice,
         ring::{RingSize, picture_ring},
@@ -30,24 +30,24 @@ const REFRESH_EVERY_MS: i64 = 2_000;
 /// How long "Start when safe" waits for its turn.
 const WAIT_MS: u64 = 3_600_000;
 
-type Question = (MaintenanceTarget, Expect);
-type Answer = Result<StopPreview, Failure>;
+type StopQuery = (MaintenanceTarget, Expect);
+type StopResult = Result<StopPreview, RequestFailure>;
 
 /// All signals of one opened dialog.
 #[derive(Clone, Copy)]
-struct State {
-    request: Request,
+struct MaintenanceDialog {
+    request: RequestForm,
     target: Memo<Option<MaintenanceTarget>>,
     expect: Memo<Expect>,
     /// `None` until the answer for `target` has arrived.
-    answer: Memo<Option<Answer>>,
+    answer: Memo<Option<StopResult>>,
     /// In milliseconds.
     duration: RwSignal<String>,
     force: RwSignal<bool>,
     can_start: bool,
 }
 
-impl State {
+impl MaintenanceDialog {
     fn read<T>(self, select: impl FnOnce(&StopPreview) -> T) -> Option<T> {
         self.answer.with(|answer| match answer {
             Some(Ok(preview)) => Some(select(preview)),
@@ -64,7 +64,7 @@ impl State {
     }
 
     fn disabled_reason(self) -> Option<&'static str> {
-        let is_final = self.read(|preview| preview.clusters.iter().any(|it| it.is_final));
+        let is_final = self.read(|preview| preview.clusters.iter().any(|cluster| cluster.is_final));
         let status = match is_final {
             _ if !self.can_start => return Some(words::WHY_ROLE),
             Some(true) if !self.is_forced() => return Some(words::WHY_FINAL),
@@ -121,14 +121,14 @@ pub fn opened(
     let session = use_session();
     let may = |permission: Permission| {
         let session = session.as_ref();
-        session.is_some_and(|it| it.allows_on(permission, &view.name, &view.tags))
+        session.is_some_and(|session| session.allows_on(permission, &view.name, &view.tags))
     };
     let (choice, target) = target_field(view, member);
     let chosen = RwSignal::new(Expect::Nothing.as_str().to_owned());
     let work = expect_field(&Expect::ALL, chosen);
     let expect = memo(move || Expect::parse(&chosen.get()).unwrap_or(Expect::Nothing));
-    let state = State {
-        request: Request::new(),
+    let state = MaintenanceDialog {
+        request: RequestForm::new(),
         target,
         expect,
         answer: follow(memo(move || Some((target.get()?, expect.get())))),
@@ -149,12 +149,10 @@ pub fn opened(
     let command = memo(move || state.read(|preview| preview.command.clone()));
     let command = state.request.command(command);
     let based_on = memo(move || state.read(basis).unwrap_or_default());
-    let (label, why) = (
-        memo(move || state.label()),
-        memo(move || state.disabled_reason()),
-    );
+    let label = memo(move || state.label());
+    let why = memo(move || state.disabled_reason());
     let rejection = state.request.rejection_notice();
-    let answer = reactive_view(move || state.answer.with(|it| answer_view(it.as_ref())));
+    let answer = reactive_view(move || state.answer.with(|answer| answer_view(answer.as_ref())));
     view! {
         <header class="dialog-head">
             <h2 id="dialog-title">{words::TITLE}</h2>
@@ -177,19 +175,21 @@ pub fn opened(
 /// The members first, then their zones and hosts, each with its label.
 fn targets(view: &ClusterView) -> Vec<(MaintenanceTarget, String)> {
     let mut targets = Vec::new();
-    for (id, name, _) in members(view) {
-        let (cluster, members) = (view.name.clone(), vec![id.to_string()]);
+    for MemberChoice { id, name, .. } in members(view) {
+        let cluster = view.name.clone();
+        let members = vec![id.to_string()];
         targets.push((
             MaintenanceTarget::Members { cluster, members },
             words::member(name),
         ));
     }
     for zone in zones(view) {
-        let (cluster, label) = (view.name.clone(), words::zone(&zone));
+        let cluster = view.name.clone();
+        let label = words::zone(&zone);
         targets.push((MaintenanceTarget::Zone { cluster, zone }, label));
     }
-    for (_, _, address) in members(view) {
-        let host = host_of(address);
+    for member in members(view) {
+        let host = host_of(member.address);
         let label = words::host(&host);
         let target = (MaintenanceTarget::Host { host }, label);
         if !targets.contains(&target) {
@@ -203,26 +203,28 @@ fn target_field(
     view: &ClusterView,
     member: Option<&MemberId>,
 ) -> (AnyView, Memo<Option<MaintenanceTarget>>) {
-    let first = members(view).iter().position(|it| Some(it.0) == member);
+    let first = members(view)
+        .iter()
+        .position(|choice| Some(choice.id) == member);
     let chosen = RwSignal::new(first.unwrap_or_default().to_string());
     let targets = targets(view);
     let options = targets.iter().enumerate();
     let options = options
-        .map(|(at, it)| (at.to_string(), it.1.clone()))
+        .map(|(at, (_, label))| (at.to_string(), label.clone()))
         .collect();
     let field = select("dialog-target", words::TARGET, options, chosen);
     let target = memo(move || {
         let at: usize = chosen.get().parse().ok()?;
-        targets.get(at).map(|it| it.0.clone())
+        targets.get(at).map(|(target, _)| target.clone())
     });
     (field, target)
 }
 
 /// The newest answer for `target`.
-fn follow(target: Memo<Option<Question>>) -> Memo<Option<Answer>> {
+fn follow(target: Memo<Option<StopQuery>>) -> Memo<Option<StopResult>> {
     let now = use_live().now;
     let tick = memo(move || now.get().unix_ms() / REFRESH_EVERY_MS);
-    let received: RwSignal<Option<(Question, Answer)>> = RwSignal::new(None);
+    let received: RwSignal<Option<(StopQuery, StopResult)>> = RwSignal::new(None);
     Effect::new(move |_| {
         tick.track();
         let Some(asked) = target.get() else { return };
@@ -240,7 +242,7 @@ fn follow(target: Memo<Option<Question>>) -> Memo<Option<Answer>> {
     })
 }
 
-fn force_field(state: State) -> AnyView {
+fn force_field(state: MaintenanceDialog) -> AnyView {
     let force = state.force;
     let is_blocked = memo(move || state.is_blocked());
     let toggle = move |event: ev::Event| force.set(event_target_checked(&event));
@@ -254,17 +256,21 @@ fn force_field(state: State) -> AnyView {
 }
 
 fn basis(preview: &StopPreview) -> String {
-    let members: usize = preview.clusters.iter().map(|it| it.members.len()).sum();
+    let members: usize = preview
+        .clusters
+        .iter()
+        .map(|cluster| cluster.members.len())
+        .sum();
     words::basis(members, preview.clusters.len(), preview.age_ms)
 }
 
-fn answer_view(answer: Option<&Answer>) -> AnyView {
+fn answer_view(answer: Option<&StopResult>) -> AnyView {
     let preview = match answer {
         None => return view! { <p class="looking">{actions::LOADING_PREVIEW}</p> }.into_any(),
         Some(Err(failure)) => return problem_notice(&failure.0, None),
         Some(Ok(preview)) => preview,
     };
-    let is_final = preview.clusters.iter().any(|it| it.is_final);
+    let is_final = preview.clusters.iter().any(|cluster| cluster.is_final);
     let (tone, sentence) = match (preview.ready, is_final) {
         (true, _) => (Tone::Ok, preview.sentence.clone()),
         (false, false) => (Tone::Warn, preview.sentence.clone()),
@@ -301,7 +307,8 @@ fn row(verdict: &StopVerdict) -> AnyView {
         .map(|check| view! { <p class="under">{check.text.clone()}</p> }.into_any())
         .collect();
     let ring = picture_ring(&verdict.during, RingSize::Small);
-    let (name, label) = (verdict.cluster.to_string(), unbroken(&verdict.label));
+    let name = verdict.cluster.to_string();
+    let label = unbroken(&verdict.label);
     let sentence = words::without_commands(&verdict.text);
     view! {
         <li class="stop-row">

@@ -3,16 +3,16 @@
 
 use leptos::{ev, html, prelude::*, task::spawn_local};
 use quorate_domain::text;
-use quorate_model::{ClusterView, Expect, Goal, Level, PlanRequest};
+use quorate_model::{ClusterView, Expect, Goal, Level, MemberIds, PlanRequest};
 
 use super::{
     checks::checks,
     draft::{PreviewStatus, non_empty},
     progress::notes,
-    request::{Request, expect_field, footer, members, select, zones},
+    request::{RequestForm, expect_field, footer, members, select, zones},
 };
 use crate::{
-    api::{self, Failure, plan::PlanPreview},
+    api::{self, RequestFailure, plan::PlanPreview},
     base::{path, segment},
     components::{
         notice::problem_notice,
@@ -26,38 +26,38 @@ use crate::{
 
 /// The preview of the goal in the fields.
 #[derive(Clone, PartialEq)]
-enum Preview {
+enum PreviewState {
     Incomplete,
     NotRequested,
     Loading,
-    Failed(Failure),
+    Failed(RequestFailure),
     Ready(PlanPreview),
 }
 
 /// All signals of one opened dialog.
 #[derive(Clone, Copy)]
-struct State {
+struct PlanDialog {
     /// The cluster, and its group.
     place: StoredValue<(String, Option<String>)>,
-    request: Request,
+    request: RequestForm,
     /// `None` while a field is missing.
     goal: Memo<Option<Goal>>,
     /// The newest requested preview, with its goal.
-    requested: RwSignal<Option<(Goal, Preview)>>,
+    requested: RwSignal<Option<(Goal, PreviewState)>>,
 }
 
-impl State {
-    fn preview(self) -> Preview {
+impl PlanDialog {
+    fn preview(self) -> PreviewState {
         match (self.goal.get(), self.requested.get()) {
-            (None, _) => Preview::Incomplete,
+            (None, _) => PreviewState::Incomplete,
             (Some(goal), Some((asked, preview))) if goal == asked => preview,
-            (Some(_), _) => Preview::NotRequested,
+            (Some(_), _) => PreviewState::NotRequested,
         }
     }
 
     fn read<T>(self, select: impl FnOnce(&ShownPlan) -> T) -> Option<T> {
         match self.preview() {
-            Preview::Ready(PlanPreview::Possible(shown)) => Some(select(&shown)),
+            PreviewState::Ready(PlanPreview::Possible(shown)) => Some(select(&shown)),
             _ => None,
         }
     }
@@ -66,7 +66,7 @@ impl State {
         let Some(goal) = self.goal.get_untracked() else {
             return;
         };
-        let loading = Some((goal.clone(), Preview::Loading));
+        let loading = Some((goal.clone(), PreviewState::Loading));
         // Leaving a field and pressing the button both ask for it.
         if self.requested.get_untracked() == loading {
             return;
@@ -78,7 +78,7 @@ impl State {
             let response = api::plan::preview(cluster, group, goal.clone()).await;
             // Otherwise the dialog was closed, or another preview was requested.
             if self.requested.try_get_untracked() == Some(loading) {
-                let preview = response.map_or_else(Preview::Failed, Preview::Ready);
+                let preview = response.map_or_else(PreviewState::Failed, PreviewState::Ready);
                 self.requested.set(Some((goal, preview)));
             }
         });
@@ -86,15 +86,15 @@ impl State {
 
     fn disabled_reason(self) -> Option<&'static str> {
         let status = match self.preview() {
-            Preview::Incomplete => return Some(words::WHY_FIELDS),
-            Preview::NotRequested => PreviewStatus::NotPreviewed,
-            Preview::Loading => PreviewStatus::Loading,
-            Preview::Failed(_) => PreviewStatus::Failed,
-            Preview::Ready(PlanPreview::Refused(_)) => PreviewStatus::Ready(Level::Refuse),
-            Preview::Ready(PlanPreview::Possible(shown)) if !shown.can_control => {
+            PreviewState::Incomplete => return Some(words::WHY_FIELDS),
+            PreviewState::NotRequested => PreviewStatus::NotPreviewed,
+            PreviewState::Loading => PreviewStatus::Loading,
+            PreviewState::Failed(_) => PreviewStatus::Failed,
+            PreviewState::Ready(PlanPreview::Refused(_)) => PreviewStatus::Ready(Level::Refuse),
+            PreviewState::Ready(PlanPreview::Possible(shown)) if !shown.can_control => {
                 return Some(words::WHY_ROLE);
             }
-            Preview::Ready(PlanPreview::Possible(_)) => PreviewStatus::Ready(Level::Allow),
+            PreviewState::Ready(PlanPreview::Possible(_)) => PreviewStatus::Ready(Level::Allow),
         };
         self.request.disabled_reason(status)
     }
@@ -141,7 +141,8 @@ pub fn opened(
     dialog: NodeRef<html::Dialog>,
     close: Callback<()>,
 ) -> AnyView {
-    let (title, place) = (words::goal(&initial), view.place());
+    let title = words::goal(&initial);
+    let place = view.place();
     let main = RwSignal::new(String::new());
     let with = RwSignal::new(initial.with().join(", "));
     let remove = RwSignal::new(String::new());
@@ -150,9 +151,9 @@ pub fn opened(
         with_field(view, &initial, with),
         remove_field(&initial, remove),
     ];
-    let state = State {
+    let state = PlanDialog {
         place: StoredValue::new((view.name.to_string(), view.group.clone())),
-        request: Request::new(),
+        request: RequestForm::new(),
         goal: memo(move || goal(&initial, &main.get(), &with.get(), &remove.get())),
         requested: RwSignal::new(None),
     };
@@ -170,16 +171,12 @@ pub fn opened(
     let preview = memo(move || state.preview());
     let upper = reactive_view(move || preview.with(summary));
     let steps = reactive_view(move || state.read(steps_and_notes));
-    let (rejection, form) = (
-        state.request.rejection_notice(),
-        state.request.form(None, send),
-    );
+    let rejection = state.request.rejection_notice();
+    let form = state.request.form(None, send);
     let command = memo(move || state.read(|shown| shown.plan.command.clone()));
     let command = state.request.command(command);
-    let (label, why) = (
-        memo(move || state.label()),
-        memo(move || state.disabled_reason()),
-    );
+    let label = memo(move || state.label());
+    let why = memo(move || state.disabled_reason());
     view! {
         <header class="dialog-head">
             <h2 id="dialog-title">{title}</h2>
@@ -238,14 +235,14 @@ fn main_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
             let all = members(view);
             let all: Vec<(String, String)> = all
                 .iter()
-                .map(|it| (it.0.to_string(), it.1.to_owned()))
+                .map(|choice| (choice.id.to_string(), choice.name.to_owned()))
                 .collect();
-            let by_id = all.iter().find(|it| it.0 == *member);
-            let named = by_id.or(all.iter().find(|it| it.1 == *member));
+            let by_id = all.iter().find(|(id, _)| id == member);
+            let named = by_id.or(all.iter().find(|(_, name)| name == member));
             value.set(
                 named
                     .or(all.first())
-                    .map(|it| it.0.clone())
+                    .map(|(id, _)| id.clone())
                     .unwrap_or_default(),
             );
             select(id, words::MEMBER, all, value)
@@ -288,7 +285,7 @@ fn with_field(view: &ClusterView, goal: &Goal, value: RwSignal<String>) -> AnyVi
     };
     let (address_hint, example) = text::of_backend(view.kind).address_hint();
     let mut hints = vec![address_hint.to_owned()];
-    if view.kind.membership_rules().needs_id_to_add {
+    if view.kind.membership_rules().ids == MemberIds::Required {
         hints.push(words::WITH_ID.to_owned());
     }
     let learners = view.members.iter().filter(|member| !member.votes());
@@ -324,15 +321,17 @@ fn remove_field(goal: &Goal, value: RwSignal<String>) -> AnyView {
 }
 
 /// The content above the reason.
-fn summary(preview: &Preview) -> AnyView {
+fn summary(preview: &PreviewState) -> AnyView {
     match preview {
-        Preview::Incomplete | Preview::NotRequested => {
+        PreviewState::Incomplete | PreviewState::NotRequested => {
             view! { <p class="hint">{words::FIELDS_FIRST}</p> }.into_any()
         }
-        Preview::Loading => view! { <p class="looking">{actions::LOADING_PREVIEW}</p> }.into_any(),
-        Preview::Failed(failure) => problem_notice(&failure.0, None),
-        Preview::Ready(PlanPreview::Refused(refusals)) => checks(refusals),
-        Preview::Ready(PlanPreview::Possible(shown)) => {
+        PreviewState::Loading => {
+            view! { <p class="looking">{actions::LOADING_PREVIEW}</p> }.into_any()
+        }
+        PreviewState::Failed(failure) => problem_notice(&failure.0, None),
+        PreviewState::Ready(PlanPreview::Refused(refusals)) => checks(refusals),
+        PreviewState::Ready(PlanPreview::Possible(shown)) => {
             let plan = &shown.plan;
             let warnings = (!plan.checks.is_empty()).then(|| checks(&plan.checks));
             view! { {plan_effect(plan)} {warnings} }.into_any()
@@ -355,7 +354,7 @@ mod tests {
     fn replacement_needs_its_new_member() {
         let replace = |with: &[&str]| Goal::Replace {
             member: "n2".to_owned(),
-            with: with.iter().map(|it| (*it).to_owned()).collect(),
+            with: with.iter().map(|value| (*value).to_owned()).collect(),
         };
         assert_eq!(goal(&replace(&[]), "n2", " , ", ""), None);
         let typed = goal(&replace(&[]), "n2", "n4, n5=10.0.0.5:7000 ", "");

@@ -13,7 +13,7 @@ use super::{
     progress::notes,
 };
 use crate::{
-    api::Failure,
+    api::RequestFailure,
     components::notice::problem_notice,
     live::use_live,
     reactive::memo,
@@ -63,7 +63,8 @@ pub fn preview_view(state: DialogState, preview: &PreviewRequest) -> AnyView {
 }
 
 fn ready(preview: &Preview) -> AnyView {
-    let (before, after) = (&preview.before, &preview.after);
+    let before = &preview.before;
+    let after = &preview.after;
     // A snapshot, for example, changes no member.
     let pictures =
         (before != after).then(|| before_after(&[(words::BEFORE, before), (words::AFTER, after)]));
@@ -75,8 +76,9 @@ pub fn steps_view(state: DialogState) -> Option<AnyView> {
     let preview = state.preview.read();
     let allows = |preview: &&Preview| preflight::worst(&preview.checks) != Level::Refuse;
     let preview = preview.ready().filter(allows)?;
-    let steps = preview.steps.iter();
-    let steps: Vec<_> = steps
+    let steps: Vec<_> = preview
+        .steps
+        .iter()
         .map(|step| view! { <li><strong>{step.lead.clone()}</strong>" "{step.rest.clone()}</li> })
         .collect();
     let command = preview.command.clone();
@@ -117,7 +119,7 @@ pub fn moved(state: DialogState, moved: Vec<String>, again: Callback<()>) -> Any
 }
 
 /// Why the server rejected the change. [`moved`] shows the differences.
-pub fn rejection(failure: &Failure) -> AnyView {
+pub fn rejection(failure: &RequestFailure) -> AnyView {
     if !failure.0.moved.is_empty() {
         return ().into_any();
     }

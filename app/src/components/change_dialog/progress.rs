@@ -1,7 +1,7 @@
 //! A running change: its steps, what it waits for, its result.
 
 use leptos::prelude::*;
-use quorate_domain::text;
+use quorate_domain::{text, text::change_waits_for};
 use quorate_model::{Change, ChangeState, StepRecord, StepState};
 
 use super::command::Command;
@@ -22,7 +22,7 @@ pub fn sentence(change: &Change) -> String {
             .unwrap_or_else(|| words::outcome(change.state).to_owned());
     }
     let waiting = change.waiting_for.as_deref();
-    let waiting = waiting.map(|what| words::waits(change.state, what));
+    let waiting = waiting.map(|what| change_waits_for(change.state, what));
     waiting.unwrap_or_else(|| words::outcome(change.state).to_owned())
 }
 
@@ -64,18 +64,20 @@ pub fn Progress(
     #[prop(into)]
     is_stale: Signal<bool>,
 ) -> impl IntoView {
-    let state = memo(move || change.with(|it| it.as_ref().map(|it| it.state)));
-    let summary = memo(move || change.with(|it| it.as_ref().map(sentence)));
-    let records = memo(move || change.with(|it| it.as_ref().map(|it| it.steps.clone())));
+    let state = memo(move || change.with(|change| change.as_ref().map(|change| change.state)));
+    let summary = memo(move || change.with(|change| change.as_ref().map(sentence)));
+    let records =
+        memo(move || change.with(|change| change.as_ref().map(|change| change.steps.clone())));
     let entries = memo(move || {
-        change.with(|it| {
-            it.as_ref()
-                .map(|it| (it.id.0.clone(), it.intent_seq, it.outcome_seq))
+        change.with(|change| {
+            change
+                .as_ref()
+                .map(|change| (change.id.0.clone(), change.intent_seq, change.outcome_seq))
         })
     });
     let remaining = move || {
         let over = state.get().is_some_and(ChangeState::is_final);
-        over.then(|| change.with_untracked(|it| it.as_ref().map(remaining_steps)))
+        over.then(|| change.with_untracked(|change| change.as_ref().map(remaining_steps)))
     };
     let under_way = move || {
         let over = state.get().is_none_or(ChangeState::is_final);

@@ -6,12 +6,12 @@ use quorate_model::{ClusterView, Expect, MemberId};
 
 use super::{
     command::Command,
-    draft::{Draft, PreviewStatus, non_empty},
+    draft::{ChangeForm, PreviewStatus, non_empty},
     focus,
     preview_panel::rejection,
 };
 use crate::{
-    api::Failure,
+    api::RequestFailure,
     components::{notice::problem_notice, text_field::TextField},
     reactive::{memo, reactive_view},
     words::{
@@ -22,15 +22,15 @@ use crate::{
 
 /// The signals of one request.
 #[derive(Clone, Copy)]
-pub struct Request {
+pub struct RequestForm {
     reason: RwSignal<String>,
     ticket: RwSignal<String>,
     sending: RwSignal<bool>,
     /// Why the server rejected it.
-    pub rejection: RwSignal<Option<Failure>>,
+    pub rejection: RwSignal<Option<RequestFailure>>,
 }
 
-impl Request {
+impl RequestForm {
     pub fn new() -> Self {
         Self {
             reason: RwSignal::new(String::new()),
@@ -42,8 +42,9 @@ impl Request {
 
     /// Why it cannot be sent, in words.
     pub fn disabled_reason(self, preview: PreviewStatus) -> Option<&'static str> {
-        let (reason, ticket) = (self.reason.get(), self.ticket.get());
-        let draft = Draft {
+        let reason = self.reason.get();
+        let ticket = self.ticket.get();
+        let draft = ChangeForm {
             preview,
             moved: false,
             sending: self.sending.get(),
@@ -63,7 +64,7 @@ impl Request {
     }
 
     /// The ID in the response, if the request was accepted and the dialog is still open.
-    pub fn finish(self, response: Result<String, Failure>) -> Option<String> {
+    pub fn finish(self, response: Result<String, RequestFailure>) -> Option<String> {
         if self.sending.try_set(false).is_some() {
             return None;
         }
@@ -93,7 +94,8 @@ impl Request {
             event.prevent_default();
             send.run(());
         };
-        let (reason, ticket) = (self.reason, self.ticket);
+        let reason = self.reason;
+        let ticket = self.ticket;
         view! {
             <form id="dialog-form" class="fields" on:submit=submit>
                 <TextField class="field field-wide" id="dialog-reason" label=words::REASON value=reason/>
@@ -107,10 +109,11 @@ impl Request {
     /// The equivalent command, collapsed at first.
     pub fn command(self, template: Memo<Option<String>>) -> AnyView {
         let command = memo(move || {
-            let (reason, ticket) = (self.reason.get(), self.ticket.get());
+            let reason = self.reason.get();
+            let ticket = self.ticket.get();
             template
                 .get()
-                .map(|it| change::with_reason(&it, &reason, &ticket))
+                .map(|command| change::with_reason(&command, &reason, &ticket))
         });
         reactive_view(move || {
             command.get().map(|command| {
@@ -182,27 +185,43 @@ pub fn select(
     .into_any()
 }
 
-/// ID, name and address of each member; in a program with many groups, of each host.
-pub fn members(view: &ClusterView) -> Vec<(&MemberId, &str, &str)> {
+pub struct MemberChoice<'a> {
+    pub id: &'a MemberId,
+    pub name: &'a str,
+    pub address: &'a str,
+}
+
+/// The members; in a program with many groups, the hosts.
+pub fn members(view: &ClusterView) -> Vec<MemberChoice<'_>> {
     match &view.groups {
-        Some(groups) => {
-            let hosts = groups.hosts.iter();
-            hosts
-                .map(|it| (&it.id, it.id.as_str(), it.address.as_str()))
-                .collect()
-        }
-        None => {
-            let members = view.members.iter();
-            members
-                .map(|it| (&it.id, it.name.as_str(), it.address.as_str()))
-                .collect()
-        }
+        Some(groups) => groups
+            .hosts
+            .iter()
+            .map(|host| MemberChoice {
+                id: &host.id,
+                name: host.id.as_str(),
+                address: &host.address,
+            })
+            .collect(),
+        None => view
+            .members
+            .iter()
+            .map(|member| MemberChoice {
+                id: &member.id,
+                name: &member.name,
+                address: &member.address,
+            })
+            .collect(),
     }
 }
 
 pub fn zones(view: &ClusterView) -> Vec<String> {
     let mut zones: Vec<String> = Vec::new();
-    for zone in view.members.iter().filter_map(|it| it.zone.as_ref()) {
+    for zone in view
+        .members
+        .iter()
+        .filter_map(|member| member.zone.as_ref())
+    {
         if !zones.contains(zone) {
             zones.push(zone.clone());
         }

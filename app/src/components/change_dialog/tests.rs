@@ -10,7 +10,7 @@ use super::{
     dialog_state::{DialogState, PreviewRequest},
 };
 use crate::{
-    api::Failure,
+    api::RequestFailure,
     rendered::{change, check, preview, promote},
     words::actions as words,
 };
@@ -61,8 +61,8 @@ fn decided(level: Level, text: &str) -> impl FnOnce(DialogState) {
     }
 }
 
-fn failed(status: u16, code: &str) -> Failure {
-    Failure(Problem::new(
+fn failed(status: u16, code: &str) -> RequestFailure {
+    RequestFailure(Problem::new(
         status,
         code,
         "The audit log cannot be written.",

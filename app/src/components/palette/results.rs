@@ -6,15 +6,14 @@ use leptos_router::{
     hooks::{use_location, use_navigate},
 };
 
-use super::{HELP, LIST_ID, Palette};
+use super::{LIST_ID, Palette};
 use crate::{
-    api::{
-        self, Failure,
-        palette::{Destination, Matches, PaletteEntry},
-    },
+    api,
+    api::RequestFailure,
     base::{BasePath, segment},
     components::{DialogTarget, notice::problem_notice, theme_switch},
     live::Topic,
+    palette_entry::{Matches, PaletteDestination, PaletteEntry},
     reactive::{memo, reactive_view},
     theme::Theme,
     words::palette as words,
@@ -22,17 +21,17 @@ use crate::{
 
 /// All signals of one opening.
 #[derive(Clone, Copy)]
-struct State {
+struct ResultsState {
     palette: Palette,
     /// With the text that it is for. It stays in view until the next one arrives.
-    response: RwSignal<Option<(String, Result<Matches, Failure>)>>,
+    response: RwSignal<Option<(String, Result<Matches, RequestFailure>)>>,
     /// The position of the selected entry.
     selected: RwSignal<usize>,
 }
 
-impl State {
+impl ResultsState {
     fn is_help(self) -> bool {
-        self.palette.text.with(|text| text == HELP)
+        self.palette.text.with(|text| text == words::HELP)
     }
 
     /// Whether the response is for the text in the field.
@@ -75,7 +74,7 @@ impl State {
 
 /// Tracks no signal itself: that would load the part again.
 pub fn results(palette: Palette) -> AnyView {
-    let state = State {
+    let state = ResultsState {
         palette,
         response: RwSignal::new(None),
         selected: RwSignal::new(0),
@@ -90,7 +89,7 @@ pub fn results(palette: Palette) -> AnyView {
     let go = go(palette, base);
     Effect::new(move |_| {
         let text = palette.text.get();
-        if text != HELP {
+        if text != words::HELP {
             state.search(text, cluster.clone());
         }
     });
@@ -105,7 +104,10 @@ pub fn results(palette: Palette) -> AnyView {
     });
     Effect::new(move |_| {
         let at = state.selected.get();
-        mark_selected(palette, entries.with(|it| at < it.len()).then_some(at));
+        mark_selected(
+            palette,
+            entries.with(|entries| at < entries.len()).then_some(at),
+        );
     });
     listen(state, entries);
     let failure = move || {
@@ -124,7 +126,7 @@ pub fn results(palette: Palette) -> AnyView {
 }
 
 /// The arrow keys move the selection, and a click next to the dialog closes it.
-fn listen(state: State, entries: Memo<Vec<PaletteEntry>>) {
+fn listen(state: ResultsState, entries: Memo<Vec<PaletteEntry>>) {
     let pressed = window_event_listener(ev::keydown, move |event| {
         let count = entries.with_untracked(Vec::len);
         let step = match event.key().as_str() {
@@ -152,34 +154,34 @@ fn listen(state: State, entries: Memo<Vec<PaletteEntry>>) {
 }
 
 /// What selecting an entry does.
-fn go(palette: Palette, base: BasePath) -> Callback<Destination> {
+fn go(palette: Palette, base: BasePath) -> Callback<PaletteDestination> {
     let navigate = use_navigate();
     let location = use_location().pathname;
     let dialog = expect_context::<DialogTarget>();
     let theme = expect_context::<RwSignal<Theme>>();
-    Callback::new(move |destination: Destination| {
+    Callback::new(move |destination: PaletteDestination| {
         // The paths already have the base.
         let options = NavigateOptions {
             resolve: false,
             ..NavigateOptions::default()
         };
         match destination {
-            Destination::Refused => {}
-            Destination::Shortcuts => palette.open(HELP),
-            Destination::Theme(chosen) => {
+            PaletteDestination::Refused => {}
+            PaletteDestination::Shortcuts => palette.open(words::HELP),
+            PaletteDestination::Theme(chosen) => {
                 palette.close();
                 theme.set(chosen);
                 theme_switch::apply(chosen);
             }
-            Destination::Page(page) => {
+            PaletteDestination::Page(page) => {
                 palette.close();
                 navigate(&page, options);
             }
-            Destination::ServerPage(page) => {
+            PaletteDestination::ServerPage(page) => {
                 palette.close();
                 let _elsewhere = window().location().set_href(&page);
             }
-            Destination::Dialog(name, subject) => {
+            PaletteDestination::Dialog(name, subject) => {
                 palette.close();
                 let page = base.path(&format!("/clusters/{}", segment(&name)));
                 if location.get_untracked() != page {
@@ -230,7 +232,7 @@ fn scroll_to(_at: usize) {}
 fn list(
     entries: Vec<PaletteEntry>,
     selected: RwSignal<usize>,
-    go: Callback<Destination>,
+    go: Callback<PaletteDestination>,
 ) -> Option<AnyView> {
     if entries.is_empty() {
         return None;
@@ -242,7 +244,7 @@ fn list(
             kind,
             destination,
         } = entry;
-        let disabled = (destination == Destination::Refused).then_some("true");
+        let disabled = (destination == PaletteDestination::Refused).then_some("true");
         let is_selected = move || {
             if selected.get() == at {
                 "true"

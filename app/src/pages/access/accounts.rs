@@ -8,8 +8,7 @@ use super::{
 };
 use crate::{
     api::access::{
-        AccountRow, Administration,
-        actions::{account_create, account_disable, account_grants, account_link},
+        AccountRow, Administration, account_create, account_disable, account_grants, account_link,
     },
     components::{
         table::{Column, table},
@@ -30,7 +29,7 @@ pub fn accounts(administration: &Administration, me: &str, runner: ActionRunner)
         Column::Actions(words::ACTIONS),
     ];
     let rows = administration.accounts.iter().enumerate();
-    let rows = rows.map(|(index, it)| row(index, it, me, runner));
+    let rows = rows.map(|(index, account)| row(index, account, me, runner));
     let table = table("ledger", words::ACCOUNTS_TABLE, columns, rows);
     let form = new_account(runner);
     view! { <div class="panel">{table} {form}</div> }.into_any()
@@ -76,7 +75,8 @@ fn actions(index: usize, account: &AccountRow, me: &str, runner: ActionRunner) -
 }
 
 fn disable(account: &AccountRow, runner: ActionRunner) -> AnyView {
-    let (name, disabled) = (account.name.clone(), account.disabled);
+    let name = account.name.clone();
+    let disabled = account.disabled;
     let (label, text) = if disabled {
         (words::enable_account(&name), words::ENABLE)
     } else {
@@ -94,7 +94,8 @@ fn set_roles(index: usize, account: &AccountRow, runner: ActionRunner) -> AnyVie
     let input = GrantsInput::of(&account.grants);
     let name = account.name.clone();
     let save = move || {
-        let (name, grants) = (name.clone(), input.grants()?);
+        let name = name.clone();
+        let grants = input.grants()?;
         let done = words::roles_set(&name);
         runner.perform(done, async move { account_grants(name, grants).await });
         Ok(())
@@ -113,7 +114,8 @@ fn new_account(runner: ActionRunner) -> AnyView {
     let name = RwSignal::new(String::new());
     let input = GrantsInput::of(&[]);
     let create = move || {
-        let (name, grants) = (required_name(name)?, input.grants()?);
+        let name = required_name(name)?;
+        let grants = input.grants()?;
         let call = async move { account_create(name, grants).await.map(absolute_url) };
         runner.perform_for_secret(words::LINK_ONCE, words::LINK_ONCE_HINT, call);
         Ok(())

@@ -6,7 +6,7 @@ use std::future::Future;
 use leptos::{html, prelude::*, task::spawn_local};
 
 use crate::{
-    api::{Failure, access::ShownOnce},
+    api::{RequestFailure, access::ShownOnce},
     components::{change_dialog::command::Command, notice::problem_notice},
     words::access as words,
 };
@@ -21,7 +21,7 @@ enum ActionResult {
         hint: &'static str,
         secret: ShownOnce,
     },
-    Failed(Failure),
+    Failed(RequestFailure),
 }
 
 #[derive(Clone, Copy)]
@@ -47,7 +47,11 @@ impl ActionRunner {
     }
 
     /// Runs an action that returns no data.
-    pub fn perform(self, done: String, call: impl Future<Output = Result<(), Failure>> + 'static) {
+    pub fn perform(
+        self,
+        done: String,
+        call: impl Future<Output = Result<(), RequestFailure>> + 'static,
+    ) {
         self.run(async move { call.await.map(|()| ActionResult::Done(done)) });
     }
 
@@ -56,7 +60,7 @@ impl ActionRunner {
         self,
         title: &'static str,
         hint: &'static str,
-        call: impl Future<Output = Result<ShownOnce, Failure>> + 'static,
+        call: impl Future<Output = Result<ShownOnce, RequestFailure>> + 'static,
     ) {
         self.run(async move {
             call.await.map(|secret| ActionResult::Once {
@@ -67,7 +71,7 @@ impl ActionRunner {
         });
     }
 
-    fn run(self, call: impl Future<Output = Result<ActionResult, Failure>> + 'static) {
+    fn run(self, call: impl Future<Output = Result<ActionResult, RequestFailure>> + 'static) {
         if self.busy.get_untracked() {
             return;
         }

@@ -2,7 +2,7 @@
 //! and what stays. A static page with plain forms; another page verifies the user's identity.
 
 use leptos::prelude::*;
-use quorate_control::{ErasurePreview, Hold};
+use quorate_control::{ErasedPerson, ErasurePreview, RetentionHold};
 
 use crate::{
     base::path,
@@ -21,7 +21,12 @@ pub struct ErasureRequest<'a> {
 
 /// The form, with the active holds and the result of the last attempt.
 #[must_use]
-pub fn form(frame: &Frame, holds: &[Hold], done: Option<&str>, problem: Option<&str>) -> String {
+pub fn form(
+    frame: &Frame,
+    holds: &[RetentionHold],
+    done: Option<&str>,
+    problem: Option<&str>,
+) -> String {
     page(frame, words::TITLE, None, || {
         let done = done.map(|code| match code {
             "postgresql" => words::IN_POSTGRES,
@@ -58,17 +63,15 @@ fn search_form() -> AnyView {
     .into_any()
 }
 
-fn hold_list(holds: &[Hold]) -> Option<AnyView> {
+fn hold_list(holds: &[RetentionHold]) -> Option<AnyView> {
     if holds.is_empty() {
         return None;
     }
     let items: Vec<_> = holds
         .iter()
         .map(|hold| {
-            let (from, to) = (
-                hold.from.map(|it| it.in_words()),
-                hold.to.map(|it| it.in_words()),
-            );
+            let from = hold.from.map(|from| from.in_words());
+            let to = hold.to.map(|to| to.in_words());
             let text = words::hold(from.as_deref(), to.as_deref(), &hold.reason);
             view! { <li>{text}</li> }
         })
@@ -86,10 +89,16 @@ pub fn preview(frame: &Frame, request: &ErasureRequest<'_>, found: &ErasurePrevi
         let people: Vec<_> = found
             .people
             .iter()
-            .map(|(issuer, subject, name)| {
-                let text = words::person(issuer, subject, name);
-                view! { <p>{text}</p> }
-            })
+            .map(
+                |ErasedPerson {
+                     issuer,
+                     subject,
+                     name,
+                 }| {
+                    let text = words::person(issuer, subject, name);
+                    view! { <p>{text}</p> }
+                },
+            )
             .collect();
         let stays: Vec<_> = words::STAYING
             .iter()
@@ -149,12 +158,16 @@ mod tests {
         };
         let found = ErasurePreview {
             people: vec![
-                ("local".to_owned(), "0193".to_owned(), "<anna>".to_owned()),
-                (
-                    "none".to_owned(),
-                    "unauthenticated".to_owned(),
-                    "<anna>".to_owned(),
-                ),
+                ErasedPerson {
+                    issuer: "local".to_owned(),
+                    subject: "0193".to_owned(),
+                    name: "<anna>".to_owned(),
+                },
+                ErasedPerson {
+                    issuer: "none".to_owned(),
+                    subject: "unauthenticated".to_owned(),
+                    name: "<anna>".to_owned(),
+                },
             ],
             entries: 1_200,
             held,

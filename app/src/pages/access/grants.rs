@@ -24,7 +24,7 @@ pub fn action_form(
     view! {
         <form class="stacked-form" on:submit=submit>
             {fields}
-            <p class="field-problem" role="alert">{move || missing.get()}</p>
+            <p class="field-error" role="alert">{move || missing.get()}</p>
             <button type="submit" class="button">{button}</button>
         </form>
     }
@@ -65,14 +65,16 @@ impl GrantsInput {
     /// What is missing, in words.
     pub fn grants(self) -> Result<Vec<Grant>, &'static str> {
         let roles = self.roles.get_untracked();
-        let (clusters, tags) = (self.clusters.get_untracked(), self.tags.get_untracked());
+        let clusters = self.clusters.get_untracked();
+        let tags = self.tags.get_untracked();
         grants(&roles, &clusters, &tags)
     }
 }
 
 /// One grant per role.
 fn grants(roles: &[AccessRole], clusters: &str, tags: &str) -> Result<Vec<Grant>, &'static str> {
-    let (clusters, tags) = (names(clusters), names(tags));
+    let clusters = names(clusters);
+    let tags = names(tags);
     if roles.is_empty() {
         return Err(words::ROLE_FIRST);
     }
@@ -117,7 +119,8 @@ pub fn grants_fields(id: &str, input: GrantsInput) -> AnyView {
         .into_iter()
         .map(|access_role| role(id, input.roles, access_role))
         .collect();
-    let (clusters, tags) = (input.clusters, input.tags);
+    let clusters = input.clusters;
+    let tags = input.tags;
     view! {
         <fieldset class="roles">
             <legend class="field-label">{words::ROLES}</legend>

@@ -13,7 +13,7 @@ use crate::{
 };
 
 /// The content of the list.
-pub struct List<'a> {
+pub struct PasskeyList<'a> {
     pub passkeys: &'a [Passkey],
     /// Whether browsers support passkeys at this address.
     pub possible: bool,
@@ -23,11 +23,11 @@ pub struct List<'a> {
 }
 
 #[must_use]
-pub fn list(frame: &Frame, list: &List<'_>) -> String {
+pub fn list(frame: &Frame, list: &PasskeyList<'_>) -> String {
     page(frame, words::PASSKEYS, None, || content(list))
 }
 
-fn content(list: &List<'_>) -> AnyView {
+fn content(list: &PasskeyList<'_>) -> AnyView {
     let done = match list.done {
         Some("added") => Some(words::ADDED),
         Some("removed") => Some(words::REMOVED),
@@ -44,9 +44,10 @@ fn content(list: &List<'_>) -> AnyView {
         <p class="sign-in-sentence">{words::PASSKEYS_SENTENCE}</p>
         {done.map(|text| view! { <p class="notice tone-ok" role="status">{text}</p> })}
         {problem.map(|(title, hint)| warning(title, hint))}
-        {match items.is_empty() {
-            true => view! { <p class="field-hint">{words::NONE}</p> }.into_any(),
-            false => view! { <ul class="stacked" aria-label=words::PASSKEYS_TABLE>{items}</ul> }.into_any(),
+        {if items.is_empty() {
+            view! { <p class="field-hint">{words::NONE}</p> }.into_any()
+        } else {
+            view! { <ul class="stacked" aria-label=words::PASSKEYS_TABLE>{items}</ul> }.into_any()
         }}
         {form}
         <p><a href=path("/access")>{words::BACK_TO_ACCESS}</a></p>
@@ -134,13 +135,13 @@ mod tests {
         };
         let passkeys = [passkey("<laptop>", true), passkey("phone", false)];
         let shown = |possible: bool| {
-            let it = List {
+            let content = PasskeyList {
                 passkeys: &passkeys,
                 possible,
                 done: Some("removed"),
                 problem: None,
             };
-            list(&Frame::default(), &it)
+            list(&Frame::default(), &content)
         };
         let html = shown(true);
         for expected in [

@@ -5,7 +5,7 @@ use quorate_model::Timestamp;
 
 use super::action_runner::{ActionRunner, row_button};
 use crate::{
-    api::access::{SessionRow, actions::session_end},
+    api::access::{SessionRow, session_end},
     components::{
         table::{Column, table},
         tags::{Tag, Tone},
@@ -53,9 +53,11 @@ fn row(session: &SessionRow, runner: ActionRunner) -> [AnyView; 6] {
 }
 
 fn end(session: &SessionRow, runner: ActionRunner) -> AnyView {
-    let (hash, account) = (session.hash.clone(), session.account.clone());
+    let hash = session.hash.clone();
+    let account = session.account.clone();
     let end = Callback::new(move |()| {
-        let (hash, done) = (hash.clone(), words::session_ended(&account));
+        let hash = hash.clone();
+        let done = words::session_ended(&account);
         runner.perform(done, async move { session_end(hash).await });
     });
     row_button(words::END, words::end_session_of(&session.account), end)

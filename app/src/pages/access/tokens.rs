@@ -8,10 +8,7 @@ use super::{
     grants::{GrantsInput, action_form, grants_fields, name_field, required_name},
 };
 use crate::{
-    api::access::{
-        Administration, TokenRow,
-        actions::{token_create, token_revoke},
-    },
+    api::access::{Administration, TokenRow, token_create, token_revoke},
     components::{
         table::{Column, table},
         tags::{Tag, Tone},
@@ -32,8 +29,10 @@ pub fn tokens(administration: &Administration, now: Timestamp, runner: ActionRun
     let list = if administration.tokens.is_empty() {
         view! { <p class="panel-body field-hint">{words::NO_TOKENS}</p> }.into_any()
     } else {
-        let rows = administration.tokens.iter();
-        let rows = rows.map(|token| row(token, now, runner));
+        let rows = administration
+            .tokens
+            .iter()
+            .map(|token| row(token, now, runner));
         table("ledger", words::TOKENS_TABLE, columns, rows)
     };
     let form = new_token(runner);
@@ -64,9 +63,11 @@ fn row(token: &TokenRow, now: Timestamp, runner: ActionRunner) -> [AnyView; 6] {
 }
 
 fn revoke(token: &TokenRow, runner: ActionRunner) -> AnyView {
-    let (id, name) = (token.id.clone(), token.name.clone());
+    let id = token.id.clone();
+    let name = token.name.clone();
     let revoke = Callback::new(move |()| {
-        let (id, done) = (id.clone(), words::token_revoked(&name));
+        let id = id.clone();
+        let done = words::token_revoked(&name);
         runner.perform(done, async move { token_revoke(id).await });
     });
     row_button(words::REVOKE, words::revoke_token(&token.name), revoke)
@@ -86,7 +87,8 @@ fn new_token(runner: ActionRunner) -> AnyView {
     let life = RwSignal::new(words::DAYS_DEFAULT.to_owned());
     let input = GrantsInput::of(&[]);
     let create = move || {
-        let (name, grants) = (required_name(name)?, input.grants()?);
+        let name = required_name(name)?;
+        let grants = input.grants()?;
         let days = days(&life.get_untracked())?;
         let call = async move { token_create(name, grants, days).await };
         runner.perform_for_secret(words::TOKEN_ONCE, words::TOKEN_ONCE_HINT, call);

@@ -145,9 +145,10 @@ mod tests {
 
     #[test]
     fn short_selection_has_ticks_with_seconds() {
-        let (from, to) = (at(7), at(52));
+        let from = at(7);
+        let to = at(52);
         let ticks = WallClock::UTC.ticks(Period { from, to });
-        let label = |tick: Period| crate::words::activity_page::tick(tick, WallClock::UTC);
+        let label = |tick: Period| crate::words::activity::tick(tick, WallClock::UTC);
         let labels: Vec<String> = ticks.into_iter().map(label).collect();
         assert_eq!(
             labels,
@@ -158,7 +159,8 @@ mod tests {
     #[test]
     fn every_range_has_a_few_ticks() {
         for length in [HOUR_MS, DAY_MS, 7 * DAY_MS, 30 * DAY_MS, 9_000 * DAY_MS] {
-            let (from, to) = (at(7).minus_ms(length), at(7));
+            let from = at(7).minus_ms(length);
+            let to = at(7);
             let ticks = WallClock::UTC.ticks(Period { from, to });
             assert!(ticks.len() >= 6, "{length}: {ticks:?}");
             assert!(ticks.last().is_some_and(|last| last.to >= to), "{ticks:?}");

@@ -12,7 +12,8 @@ use crate::{
     base::{change_path, plan_path},
     components::{links::cluster_link, tags::Tone, unbroken::unbroken},
     reactive::{keyed_list, memo, reactive_view},
-    words::{self as common, activity_page as words},
+    words as common,
+    words::activity as words,
 };
 
 /// Rows keep their elements when new ones arrive, and with them the focus and what is open.
@@ -40,8 +41,11 @@ fn key(row: &ActivityRow) -> String {
 
 fn row(row: &ActivityRow, clock: WallClock) -> AnyView {
     let parts = (!row.parts.is_empty()).then(|| {
-        let parts = row.parts.iter();
-        let parts: Vec<AnyView> = parts.map(|part| line(part, None, clock, None)).collect();
+        let parts: Vec<AnyView> = row
+            .parts
+            .iter()
+            .map(|part| line(part, None, clock, None))
+            .collect();
         let count = words::events(parts.len());
         view! {
             <details class="activity-parts">
@@ -67,8 +71,10 @@ fn line(
     };
     let separator = (!item.detail.is_empty()).then_some(" · ");
     let link = link.map(|(href, label)| view! { {separator} <a href=href>{label}</a> });
-    let (title, detail) = (title(item), unbroken(&item.detail));
-    let (dot, datetime) = (dot(item.tone), item.at.to_string());
+    let title = title(item);
+    let detail = unbroken(&item.detail);
+    let dot = dot(item.tone);
+    let datetime = item.at.to_string();
     let shown = clock.shift(item.at);
     let time = format!("{} {}", shown.day(), shown.clock());
     view! {
@@ -101,7 +107,9 @@ fn dot(tone: ActivityTone) -> String {
 fn title(item: &ActivityItem) -> AnyView {
     let parts = item.cluster.as_ref().and_then(|cluster| {
         let (before, after) = around(&item.title, cluster)?;
-        let (before, link, after) = (unbroken(before), cluster_link(cluster), unbroken(after));
+        let before = unbroken(before);
+        let link = cluster_link(cluster);
+        let after = unbroken(after);
         Some(view! { {before} <strong>{link}</strong> {after} }.into_any())
     });
     parts.unwrap_or_else(|| unbroken(&item.title))
@@ -113,7 +121,8 @@ fn around<'a>(title: &'a str, cluster: &ClusterName) -> Option<(&'a str, &'a str
     title
         .match_indices(cluster.as_str())
         .find_map(|(at, name)| {
-            let (before, after) = (title.get(..at)?, title.get(at + name.len()..)?);
+            let before = title.get(..at)?;
+            let after = title.get(at + name.len()..)?;
             (!before.ends_with(is_of_name) && !after.starts_with(is_of_name))
                 .then_some((before, after))
         })

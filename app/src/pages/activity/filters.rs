@@ -2,12 +2,13 @@
 //! scripts, and the URL can be shared.
 
 use leptos::prelude::*;
+use strum::IntoEnumIterator as _;
 
 use super::{
     clock::WallClock,
     query::{ActivityFilter, EventCategory, LaneRange},
 };
-use crate::{api::activity::ShownActivity, reactive::reactive_view, words::activity_page as words};
+use crate::{api::activity::ShownActivity, reactive::reactive_view, words::activity as words};
 
 /// The page stays where it is scrolled to.
 fn choice(class: Option<&'static str>, href: String, label: String, is_chosen: bool) -> AnyView {
@@ -28,7 +29,7 @@ pub fn ranges(base: &str, shown: &ShownActivity) -> AnyView {
         choice(None, href, words::range(range).to_owned(), is_chosen)
     };
     let is_offered = |range: &LaneRange| *range != LaneRange::Selection || filter.from.is_some();
-    let offered = LaneRange::ALL.into_iter().filter(is_offered);
+    let offered = LaneRange::iter().filter(is_offered);
     let links: Vec<AnyView> = offered.map(link).collect();
     view! { <nav class="segments" aria-label=words::RANGE>{links}</nav> }.into_any()
 }
@@ -36,13 +37,13 @@ pub fn ranges(base: &str, shown: &ShownActivity) -> AnyView {
 #[must_use]
 pub fn kinds(base: &str, filter: &ActivityFilter) -> AnyView {
     let chip = |category: Option<EventCategory>| {
-        let href = filter.link(base, &|it| it.category = category);
+        let href = filter.link(base, &|query| query.category = category);
         let label = category.map_or(words::ALL_KINDS, words::category);
         let is_chosen = filter.category == category;
         choice(Some("chip"), href, label.to_owned(), is_chosen)
     };
     let mut chips = vec![chip(None)];
-    chips.extend(EventCategory::ALL.map(|category| chip(Some(category))));
+    chips.extend(EventCategory::iter().map(|category| chip(Some(category))));
     view! { <nav class="chips" aria-label=words::KINDS>{chips}</nav> }.into_any()
 }
 
@@ -52,7 +53,8 @@ pub fn clocks(base: &str, shown: &ShownActivity) -> AnyView {
     let local = RwSignal::new(None::<WallClock>);
     let at = shown.filter.listed(shown.now).to;
     Effect::new(move |_| local.set(WallClock::of_browser(at)));
-    let (base, filter) = (base.to_owned(), shown.filter.clone());
+    let base = base.to_owned();
+    let filter = shown.filter.clone();
     let links = reactive_view(move || {
         let local = local.get().filter(|clock| *clock != WallClock::UTC);
         let mut clocks = vec![WallClock::UTC, filter.clock];
@@ -64,7 +66,7 @@ pub fn clocks(base: &str, shown: &ShownActivity) -> AnyView {
             } else {
                 clock.name()
             };
-            let href = filter.link(&base, &|it| it.clock = clock);
+            let href = filter.link(&base, &|query| query.clock = clock);
             choice(None, href, label, clock == filter.clock)
         };
         clocks.into_iter().map(link).collect::<Vec<AnyView>>()
@@ -78,7 +80,7 @@ pub fn selection_link(base: &str, shown: &ShownActivity) -> AnyView {
     let filter = &shown.filter;
     let (href, label) = match filter.from {
         Some(_) => {
-            let href = filter.link(base, &|it| (it.from, it.to) = (None, None));
+            let href = filter.link(base, &|query| (query.from, query.to) = (None, None));
             (href, words::BACK_TO_NOW)
         }
         None => {
@@ -91,7 +93,8 @@ pub fn selection_link(base: &str, shown: &ShownActivity) -> AnyView {
 
 #[must_use]
 pub fn time_form(base: &str, shown: &ShownActivity) -> AnyView {
-    let (filter, period) = (&shown.filter, shown.filter.listed(shown.now));
+    let filter = &shown.filter;
+    let period = shown.filter.listed(shown.now);
     let from = time_field("from", words::FROM, filter.clock.field(period.from));
     let to = time_field("to", words::TO, filter.clock.field(period.to));
     let mut fields = hidden(filter, &["from", "to"]);
@@ -105,7 +108,9 @@ pub fn cluster_form(base: &str, shown: &ShownActivity) -> AnyView {
     // A group is not among the clusters.
     let group = chosen.filter(|name| !shown.clusters.contains(name));
     let option = |name: &String| {
-        let (value, text, selected) = (name.clone(), name.clone(), chosen == Some(name));
+        let value = name.clone();
+        let text = name.clone();
+        let selected = chosen == Some(name);
         view! { <option value=value selected=selected>{text}</option> }.into_any()
     };
     let options: Vec<AnyView> = shown.clusters.iter().chain(group).map(option).collect();
@@ -136,8 +141,9 @@ fn form(base: &str, fields: Vec<AnyView>, submit: &'static str) -> AnyView {
 
 /// The active conditions, except those that the form has fields for.
 fn hidden(filter: &ActivityFilter, fields: &[&str]) -> Vec<AnyView> {
-    let others = filter.pairs().into_iter();
-    others
+    filter
+        .pairs()
+        .into_iter()
         .filter(|(name, _)| !fields.contains(name))
         .map(|(name, value)| view! { <input type="hidden" name=name value=value/> }.into_any())
         .collect()
@@ -145,7 +151,8 @@ fn hidden(filter: &ActivityFilter, fields: &[&str]) -> Vec<AnyView> {
 
 /// The property replaces what the user has typed when a link selects another time.
 fn time_field(name: &'static str, label: &'static str, value: String) -> AnyView {
-    let (id, target) = (format!("activity-{name}"), format!("activity-{name}"));
+    let id = format!("activity-{name}");
+    let target = format!("activity-{name}");
     let current = value.clone();
     view! {
         <div class="field">

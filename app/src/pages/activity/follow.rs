@@ -6,7 +6,7 @@ use quorate_model::Problem;
 use super::query::LaneRange;
 use crate::{
     api::{self, activity::ShownActivity},
-    live::{Connection, use_live},
+    live::{StreamState, use_live},
 };
 
 #[derive(Clone, Copy)]
@@ -42,7 +42,7 @@ impl Following {
         Effect::new(move |_| {
             let now = live.now.get();
             let read_at = following.shown.with_untracked(|shown| shown.now);
-            let is_due = live.connection.get() == Connection::Live
+            let is_due = live.connection.get() == StreamState::Live
                 && filter.is_following(read_at)
                 && answered
                     .get_value()
@@ -64,7 +64,7 @@ impl Following {
         following
     }
 
-    pub fn receive(self, result: Result<ShownActivity, api::Failure>) {
+    pub fn receive(self, result: Result<ShownActivity, api::RequestFailure>) {
         let problem = match result {
             Ok(update) => {
                 let has_moved = self.shown.with_untracked(|shown| moves(shown, &update));

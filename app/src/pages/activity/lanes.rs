@@ -15,7 +15,7 @@ use super::{
 use crate::{
     api::activity::ShownActivity,
     components::{decimal::decimal, links::cluster_link},
-    words::activity_page as words,
+    words::activity as words,
 };
 
 /// The least width of a span in percent: a second without a quorum is visible among 30 days.
@@ -25,7 +25,7 @@ const TAB_STOPS: usize = 10;
 
 #[must_use]
 pub fn lanes(base: &str, shown: &ShownActivity) -> AnyView {
-    let chart = Chart {
+    let chart = LaneChart {
         base,
         filter: &shown.filter,
         whole: Period {
@@ -33,8 +33,12 @@ pub fn lanes(base: &str, shown: &ShownActivity) -> AnyView {
             to: shown.overview.to,
         },
     };
-    let lanes = shown.overview.lanes.iter();
-    let lanes: Vec<AnyView> = lanes.map(|lane| chart.lane(lane)).collect();
+    let lanes: Vec<AnyView> = shown
+        .overview
+        .lanes
+        .iter()
+        .map(|lane| chart.lane(lane))
+        .collect();
     let selection = shown.filter.selection(shown.now).map(|selection| {
         let (x, width) = chart.extent(selection);
         view! { <rect class="lanes-selection" x=x width=width height="100%" rx="5"/> }
@@ -64,13 +68,13 @@ pub fn legend() -> AnyView {
     view! { <ul class="lanes-legend" aria-label=words::LEGEND>{Vec::from(entries)}</ul> }.into_any()
 }
 
-struct Chart<'a> {
+struct LaneChart<'a> {
     base: &'a str,
     filter: &'a ActivityFilter,
     whole: Period,
 }
 
-impl Chart<'_> {
+impl LaneChart<'_> {
     fn lane(&self, lane: &Lane) -> AnyView {
         let name = match &lane.cluster {
             Some(cluster) => cluster_link(cluster),
@@ -117,10 +121,8 @@ impl Chart<'_> {
     fn axis(&self) -> Vec<AnyView> {
         let clock = self.filter.clock;
         let link = |tick: Period| {
-            let (x, text) = (
-                percent(self.whole.percent(tick.from)),
-                words::tick(tick, clock),
-            );
+            let x = percent(self.whole.percent(tick.from));
+            let text = words::tick(tick, clock);
             let label = format!("{text}: {}", words::period(tick, clock));
             let mark = view! {
                 <rect x=x.clone() width="1" height="5"/>
@@ -166,7 +168,8 @@ fn shape(state: LaneState, x: String, width: String) -> AnyView {
     };
     let fill = (state == LaneState::NotWatched).then_some("url(#lane-hatch)");
     let mark = mark.map(|(y, height)| {
-        let (x, width) = (x.clone(), width.clone());
+        let x = x.clone();
+        let width = width.clone();
         view! { <rect class="lane-mark" x=x y=y width=width height=height fill=fill/> }
     });
     view! {

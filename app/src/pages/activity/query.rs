@@ -3,6 +3,7 @@
 
 use quorate_model::{ActivityKind, ActivityQuery, Timestamp};
 use serde::{Deserialize, Serialize};
+use strum::{AsRefStr, EnumIter, EnumString};
 
 use super::clock::{DAY_MS, HOUR_MS, Period, WallClock};
 use crate::base::with_query;
@@ -11,38 +12,36 @@ use crate::base::with_query;
 const EVENTS: u32 = 200;
 
 /// How much time the lanes show.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Serialize,
+    Deserialize,
+    AsRefStr,
+    EnumIter,
+    EnumString,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum LaneRange {
     /// Only the selected time: most incidents last seconds, and are a sliver even of an hour.
     Selection,
+    #[strum(serialize = "1h")]
     Hour,
     #[default]
+    #[strum(serialize = "24h")]
     Day,
+    #[strum(serialize = "7d")]
     Week,
+    #[strum(serialize = "30d")]
     Month,
 }
 
 impl LaneRange {
-    pub const ALL: [Self; 5] = [
-        Self::Selection,
-        Self::Hour,
-        Self::Day,
-        Self::Week,
-        Self::Month,
-    ];
-
-    /// The value in the URL.
-    const fn as_str(self) -> &'static str {
-        match self {
-            Self::Selection => "selection",
-            Self::Hour => "1h",
-            Self::Day => "24h",
-            Self::Week => "7d",
-            Self::Month => "30d",
-        }
-    }
-
     /// The lanes are longer if the selection is.
     #[must_use]
     pub const fn length_ms(self) -> u64 {
@@ -57,8 +56,11 @@ impl LaneRange {
 }
 
 /// A kind of event as the page offers it; each covers one or more [`ActivityKind`]s.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, AsRefStr, EnumIter, EnumString,
+)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum EventCategory {
     Issues,
     Leaders,
@@ -68,25 +70,6 @@ pub enum EventCategory {
 }
 
 impl EventCategory {
-    pub const ALL: [Self; 5] = [
-        Self::Issues,
-        Self::Leaders,
-        Self::Changes,
-        Self::Snapshots,
-        Self::Notifications,
-    ];
-
-    /// The value in the URL.
-    const fn as_str(self) -> &'static str {
-        match self {
-            Self::Issues => "issues",
-            Self::Leaders => "leaders",
-            Self::Changes => "changes",
-            Self::Snapshots => "snapshots",
-            Self::Notifications => "notifications",
-        }
-    }
-
     fn kinds(self) -> Vec<ActivityKind> {
         match self {
             Self::Issues => vec![ActivityKind::Issue],
@@ -122,9 +105,9 @@ impl ActivityFilter {
     #[must_use]
     pub fn read(parameter: impl Fn(&str) -> Option<String>) -> Self {
         let text = |name: &str| parameter(name).unwrap_or_default();
-        let (range, kind) = (text("range"), text("kind"));
-        let range = LaneRange::ALL.into_iter().find(|it| it.as_str() == range);
-        let range = range.unwrap_or_default();
+        let range = text("range");
+        let kind = text("kind");
+        let range: LaneRange = range.parse().unwrap_or_default();
         let clock = WallClock::parse(&text("offset")).unwrap_or_default();
         // A mistyped year would put the start of the lanes before the first valid date.
         let time = |name: &str| clock.read(&text(name)).filter(|at| at.unix_ms() > 0);
@@ -142,9 +125,7 @@ impl ActivityFilter {
             from,
             to,
             cluster: parameter("cluster").filter(|name| !name.is_empty()),
-            category: EventCategory::ALL
-                .into_iter()
-                .find(|it| it.as_str() == kind),
+            category: kind.parse().ok(),
             clock,
             after: text("after").parse().ok(),
         }
@@ -164,11 +145,11 @@ impl ActivityFilter {
     #[must_use]
     pub fn lanes(&self, now: Timestamp) -> Period {
         let selection = self.selection(now);
-        let selected_ms = selection.map_or(0, |it| it.to.min(now).since(it.from));
+        let selected_ms = selection.map_or(0, |period| period.to.min(now).since(period.from));
         let length = self.range.length_ms().max(selected_ms);
         let to = match selection {
-            Some(it) if it.from < now.minus_ms(length) => {
-                it.to.plus_ms((length - selected_ms) / 2).min(now)
+            Some(period) if period.from < now.minus_ms(length) => {
+                period.to.plus_ms((length - selected_ms) / 2).min(now)
             }
             _ => now,
         };
@@ -205,18 +186,21 @@ impl ActivityFilter {
     /// The active conditions, named as in the URL and in forms, without the list position.
     #[must_use]
     pub fn pairs(&self) -> Vec<(&'static str, String)> {
-        let range = (self.range != LaneRange::default()).then_some(self.range.as_str());
+        let range = (self.range != LaneRange::default()).then_some(self.range.as_ref());
         let utc = |at: Timestamp| format!("{}Z", WallClock::UTC.field(at));
         let pairs = [
             ("range", range.map(str::to_owned)),
             ("from", self.from.map(utc)),
             ("to", self.to.map(utc)),
             ("cluster", self.cluster.clone()),
-            ("kind", self.category.map(|it| it.as_str().to_owned())),
+            (
+                "kind",
+                self.category.map(|category| category.as_ref().to_owned()),
+            ),
             ("offset", self.clock.parameter()),
         ];
-        let active = pairs.into_iter();
-        active
+        pairs
+            .into_iter()
             .filter_map(|(name, value)| Some((name, value?)))
             .collect()
     }
@@ -232,8 +216,8 @@ impl ActivityFilter {
     /// The link that selects `period`.
     #[must_use]
     pub fn link_to(&self, base: &str, period: Period) -> String {
-        self.link(base, &|it| {
-            (it.from, it.to) = (Some(period.from), Some(period.to));
+        self.link(base, &|query| {
+            (query.from, query.to) = (Some(period.from), Some(period.to));
         })
     }
 
@@ -241,10 +225,10 @@ impl ActivityFilter {
     #[must_use]
     pub fn link_to_range(&self, base: &str, range: LaneRange, now: Timestamp) -> String {
         let selected_ms = self.selection(now).map_or(0, Period::length_ms);
-        self.link(base, &|it| {
-            it.range = range;
+        self.link(base, &|query| {
+            query.range = range;
             if range != LaneRange::Selection && selected_ms > range.length_ms() {
-                (it.from, it.to) = (None, None);
+                (query.from, query.to) = (None, None);
             }
         })
     }
@@ -277,7 +261,8 @@ mod tests {
     }
 
     fn period(from: &str, to: &str) -> Period {
-        let (from, to) = (time(from), time(to));
+        let from = time(from);
+        let to = time(to);
         Period { from, to }
     }
 
@@ -308,7 +293,9 @@ mod tests {
 
     #[test]
     fn shared_link_shows_the_same_time_later() {
-        let (filter, today, later) = (read(NIGHT), time("21T14:00"), time("29T09:00"));
+        let filter = read(NIGHT);
+        let today = time("21T14:00");
+        let later = time("29T09:00");
         assert_eq!(filter.events(today), filter.events(later));
         assert_eq!(filter.lanes(today), period("20T14:00", "21T14:00"));
         assert_eq!(filter.lanes(later), period("20T15:00", "21T15:00"));

@@ -9,7 +9,7 @@ use crate::{
     words::acknowledgement as words,
 };
 
-/// The detected problem and the form; `found` is `None` if there is nothing to acknowledge.
+/// The detected issue and the form; `found` is `None` if there is nothing to acknowledge.
 #[must_use]
 pub fn form(frame: &Frame, found: Option<&str>, problem: Option<&str>) -> String {
     page(frame, words::TITLE, None, || {
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn form_shows_detected_problem_only() {
+    fn form_shows_detected_issue_only() {
         let html = form(&Frame::default(), Some("The log <ends>."), Some("invalid"));
         assert!(html.contains("The log &lt;ends&gt;.") && html.contains("name=\"reason\""));
         assert!(html.contains("at least 3 characters"));

@@ -3,9 +3,10 @@
 
 use leptos::prelude::*;
 use quorate_model::audit::Outcome;
+use strum::IntoEnumIterator as _;
 
-use super::query::{AuditQuery, EntryCategory, TimeRange};
-use crate::{api::audit_rows::AuditRows, components::chip::Chip, words::audit as words};
+use super::query::{AuditQuery, KindFilter, TimeRange};
+use crate::{api::audit::AuditRows, components::chip::Chip, words::audit as words};
 
 #[must_use]
 pub fn filters(base: &str, query: &AuditQuery, log: &AuditRows) -> AnyView {
@@ -43,8 +44,9 @@ fn search(base: &str, query: &AuditQuery) -> AnyView {
 
 /// The active conditions, except those that the form has fields for.
 pub fn hidden(query: &AuditQuery, fields: &[&str]) -> Vec<AnyView> {
-    let others = query.pairs().into_iter();
-    others
+    query
+        .pairs()
+        .into_iter()
         .filter(|(name, _)| !fields.contains(name))
         .map(|(name, value)| view! { <input type="hidden" name=name value=value/> }.into_any())
         .collect()
@@ -64,18 +66,18 @@ fn chips(base: &str, query: &AuditQuery) -> Vec<AnyView> {
     for range in [TimeRange::Today, TimeRange::Week, TimeRange::Month] {
         let chosen = query.range == range;
         let next = if chosen { TimeRange::All } else { range };
-        add(words::range(range), chosen, &|it| it.range = next);
+        add(words::range(range), chosen, &|query| query.range = next);
     }
-    for sort in EntryCategory::ALL {
+    for sort in KindFilter::iter() {
         let chosen = query.sort == Some(sort);
         let next = (!chosen).then_some(sort);
-        add(words::sort(sort), chosen, &|it| it.sort = next);
+        add(words::sort(sort), chosen, &|query| query.sort = next);
     }
     if let Some(actor) = &query.actor {
-        add(actor, true, &|it| it.actor = None);
+        add(actor, true, &|query| query.actor = None);
     }
     if query.is_narrowed() {
-        add(words::CLEAR, false, &|it| *it = AuditQuery::default());
+        add(words::CLEAR, false, &|query| *query = AuditQuery::default());
     }
     chips
 }
@@ -86,11 +88,19 @@ fn chip(href: String, label: &str, chosen: bool) -> AnyView {
 
 fn form(base: &str, query: &AuditQuery, log: &AuditRows) -> AnyView {
     let outcome = query.outcome.map(Outcome::as_str);
-    let outcomes = Outcome::ALL.map(|it| (it.as_str().to_owned(), words::outcome(it).to_owned()));
+    let outcomes = Outcome::ALL.map(|outcome| {
+        (
+            outcome.as_str().to_owned(),
+            words::outcome(outcome).to_owned(),
+        )
+    });
     let mut clusters = log.clusters.clone();
     let chosen = query.cluster.clone();
     clusters.extend(chosen.filter(|cluster| !log.clusters.contains(cluster)));
-    let clusters: Vec<_> = clusters.into_iter().map(|it| (it.clone(), it)).collect();
+    let clusters: Vec<_> = clusters
+        .into_iter()
+        .map(|name| (name.clone(), name))
+        .collect();
     view! {
         <form class="audit-form" method="get" action=format!("{base}/audit")>
             {hidden(query, &["from", "to", "cluster", "outcome"])}

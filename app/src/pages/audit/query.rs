@@ -5,14 +5,18 @@ use quorate_model::{
     audit::{EntryKind, Filter, Outcome},
 };
 use serde::{Deserialize, Serialize};
+use strum::{AsRefStr, EnumIter, EnumString};
 
 use crate::base::with_query;
 
 const DAY_MS: u64 = 86_400_000;
 
 /// The time range of the list.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, AsRefStr, EnumString,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum TimeRange {
     /// Since midnight, UTC.
     Today,
@@ -23,19 +27,6 @@ pub enum TimeRange {
 }
 
 impl TimeRange {
-    pub const ALL: [Self; 4] = [Self::Today, Self::Week, Self::Month, Self::All];
-
-    /// The value in the URL.
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Today => "today",
-            Self::Week => "week",
-            Self::Month => "month",
-            Self::All => "all",
-        }
-    }
-
     fn from(self, now: Timestamp) -> Option<Timestamp> {
         match self {
             Self::Today => midnight(now),
@@ -53,28 +44,19 @@ fn midnight(time: Timestamp) -> Option<Timestamp> {
 }
 
 /// A kind of entry as the page offers it; each covers one or more [`EntryKind`]s.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, AsRefStr, EnumIter, EnumString,
+)]
 #[serde(rename_all = "kebab-case")]
-pub enum EntryCategory {
+#[strum(serialize_all = "kebab-case")]
+pub enum KindFilter {
     Changes,
     Access,
     Refusals,
     Console,
 }
 
-impl EntryCategory {
-    pub const ALL: [Self; 4] = [Self::Changes, Self::Access, Self::Refusals, Self::Console];
-
-    #[must_use]
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Changes => "changes",
-            Self::Access => "access",
-            Self::Refusals => "refusals",
-            Self::Console => "console",
-        }
-    }
-
+impl KindFilter {
     fn kinds(self) -> Vec<EntryKind> {
         match self {
             // An outcome is shown in the row of its intent.
@@ -97,7 +79,7 @@ pub struct AuditQuery {
     pub text: Option<String>,
     pub cluster: Option<String>,
     pub actor: Option<String>,
-    pub sort: Option<EntryCategory>,
+    pub sort: Option<KindFilter>,
     pub outcome: Option<Outcome>,
     /// Only entries before this sequence number.
     pub before: Option<u64>,
@@ -111,18 +93,13 @@ impl AuditQuery {
         let range = text("range").unwrap_or_default();
         let sort = text("kind").unwrap_or_default();
         Self {
-            range: TimeRange::ALL
-                .into_iter()
-                .find(|it| it.as_str() == range)
-                .unwrap_or_default(),
+            range: range.parse().unwrap_or_default(),
             from: text("from").filter(|day| moment_of(day, 0).is_some()),
             to: text("to").filter(|day| moment_of(day, 0).is_some()),
             text: text("q").map(|text| text.trim().to_owned()),
             cluster: text("cluster"),
             actor: text("actor"),
-            sort: EntryCategory::ALL
-                .into_iter()
-                .find(|it| it.as_str() == sort),
+            sort: sort.parse().ok(),
             outcome: text("outcome").and_then(|text| Outcome::parse(&text)),
             before: text("before").and_then(|seq| seq.parse().ok()),
         }
@@ -137,7 +114,7 @@ impl AuditQuery {
             to: self.to.as_deref().and_then(|day| moment_of(day, DAY_MS)),
             cluster: self.cluster.clone(),
             actor: self.actor.clone(),
-            kinds: self.sort.map(EntryCategory::kinds).unwrap_or_default(),
+            kinds: self.sort.map(KindFilter::kinds).unwrap_or_default(),
             outcome: self.outcome,
             change: None,
             text: self.text.clone(),
@@ -163,7 +140,7 @@ impl AuditQuery {
     /// The active conditions, named as in the URL and in forms, without the list position.
     #[must_use]
     pub fn pairs(&self) -> Vec<(&'static str, String)> {
-        let range = (self.range != TimeRange::All).then_some(self.range.as_str());
+        let range = (self.range != TimeRange::All).then_some(self.range.as_ref());
         let pairs = [
             ("range", range),
             ("from", self.from.as_deref()),
@@ -171,7 +148,7 @@ impl AuditQuery {
             ("q", self.text.as_deref()),
             ("cluster", self.cluster.as_deref()),
             ("actor", self.actor.as_deref()),
-            ("kind", self.sort.map(EntryCategory::as_str)),
+            ("kind", self.sort.as_ref().map(KindFilter::as_ref)),
             ("outcome", self.outcome.map(Outcome::as_str)),
         ];
         let active = pairs

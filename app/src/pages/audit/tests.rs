@@ -6,9 +6,9 @@ use quorate_model::{
 };
 use serde_json::Value;
 
-use super::{export::export_menu, page, query::AuditQuery};
+use super::{export_menu, page, query::AuditQuery};
 use crate::{
-    api::{audit_entry::AuditEntry, audit_rows::AuditRows},
+    api::audit::{AuditEntry, AuditRows},
     pages::audit_entry::entry_details,
     rendered::{at, html, person},
     words::audit as words,

@@ -32,7 +32,8 @@ pub fn panel(change: &Change, problem: Option<&str>) -> AnyView {
 
 /// Lets the requester or an administrator end the wait for a new member, which may take an hour.
 pub fn stop_waiting(change: &Change, problem: Option<&str>) -> Option<AnyView> {
-    let (session, tags) = (use_session()?, super::cluster_tags());
+    let session = use_session()?;
+    let tags = super::cluster_tags();
     let may_cancel = change.requested_by.subject == session.subject
         || session.allows_on(Permission::Administer, &change.cluster, &tags);
     let waits = change.state == ChangeState::Running && change.action.verb() == Verb::AddLearner;
@@ -50,7 +51,7 @@ pub fn stop_waiting(change: &Change, problem: Option<&str>) -> Option<AnyView> {
 }
 
 fn rejection(code: &str) -> AnyView {
-    view! { <p class="field-problem" role="alert">{words::problem(code)}</p> }.into_any()
+    view! { <p class="field-error" role="alert">{words::problem(code)}</p> }.into_any()
 }
 
 /// Who has approved or denied a change or a plan.
@@ -149,7 +150,10 @@ fn disabled(why: &str) -> AnyView {
 
 fn decide(approvals: &Approvals, session: &UserSession) -> AnyView {
     let subject = &session.subject;
-    let has_approved = approvals.given.iter().any(|it| it.by.subject == *subject);
+    let has_approved = approvals
+        .given
+        .iter()
+        .any(|approval| approval.by.subject == *subject);
     let approve = (!has_approved).then(|| {
         view! {
             <button class="button button-primary" type="submit" name="decision" value="approve">
@@ -191,7 +195,10 @@ fn cancel(change: &Change) -> AnyView {
 /// The server requires the digest with every decision. It is empty for a change without approvals.
 fn decision_form(change: &Change, fields: AnyView) -> AnyView {
     let action = path(&format!("/changes/{}/decision", segment(&change.id.0)));
-    let digest = change.approvals.as_ref().map(|it| it.digest.clone());
+    let digest = change
+        .approvals
+        .as_ref()
+        .map(|approvals| approvals.digest.clone());
     view! {
         <form class="stacked-form" method="post" action=action>
             <input type="hidden" name="digest" value=digest.unwrap_or_default()/>

@@ -6,7 +6,7 @@ use quorate_model::{Action, ActionVerdict, ClusterView, Goal, Level, MemberId, P
 
 use super::live_cluster::LiveCluster;
 use crate::{
-    components::{DialogTarget, Subject, links::recovery_link},
+    components::{DialogSubject, DialogTarget, links::recovery_link},
     reactive::{memo, reactive_view},
     session::{UserSession, use_session},
     words::{cluster as words, plans},
@@ -82,7 +82,7 @@ pub fn action(verb: Verb, member: Option<&MemberId>, leads: bool) -> Option<Acti
 }
 
 /// Opens the dialog with the cluster as shown at that moment.
-pub fn open_dialog(cluster: LiveCluster, subject: Subject) -> impl Fn() + Clone {
+pub fn open_dialog(cluster: LiveCluster, subject: DialogSubject) -> impl Fn() + Clone {
     let target = use_context::<DialogTarget>();
     move || {
         if let (Some(target), Some(view)) = (target, cluster.snapshot_view()) {
@@ -113,7 +113,7 @@ impl ButtonStyle {
 /// A button for a maintenance or a plan. Everybody may preview them, so the dialog has the refusals.
 pub fn dialog_button(
     cluster: LiveCluster,
-    subject: Subject,
+    subject: DialogSubject,
     label: &'static str,
     appearance: ButtonStyle,
     id: String,
@@ -129,11 +129,12 @@ pub fn dialog_button(
 
 /// The button of a next step with a plan. A recovery has a page instead of a dialog.
 pub fn plan_button(cluster: LiveCluster, goal: Goal, id: String) -> AnyView {
-    let (label, appearance) = (plans::goal(&goal), ButtonStyle::Primary);
+    let label = plans::goal(&goal);
+    let appearance = ButtonStyle::Primary;
     if matches!(goal, Goal::Recover { .. }) {
         return recovery_link(&cluster.place(), appearance.class(), label);
     }
-    dialog_button(cluster, Subject::Plan(goal), label, appearance, id)
+    dialog_button(cluster, DialogSubject::Plan(goal), label, appearance, id)
 }
 
 /// A button for `verb`; hidden if the cluster does not support it.
@@ -158,7 +159,7 @@ pub fn ActionButton(
     let Some(action) = action(verb, member.as_ref(), leads) else {
         return ().into_any();
     };
-    let press = open_dialog(cluster, Subject::Change(action));
+    let press = open_dialog(cluster, DialogSubject::Change(action));
     let label = words::member_verb(verb, leads || member.is_none()).to_owned();
     let label = name.map_or(label.clone(), |name| format!("{label} {name}"));
     let member_id = member.clone();
@@ -212,7 +213,8 @@ pub fn ActionButton(
 pub fn refusals(session: Option<&UserSession>, view: &ClusterView, verbs: &[Verb]) -> String {
     let mut reasons: Vec<(String, String)> = Vec::new();
     for verb in verbs {
-        let Some(refused) = verdict(view, *verb, None).and_then(|it| refusal(session, view, it))
+        let Some(refused) =
+            verdict(view, *verb, None).and_then(|verdict| refusal(session, view, verdict))
         else {
             continue;
         };

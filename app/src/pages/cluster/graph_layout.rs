@@ -53,7 +53,8 @@ impl GraphLayout {
     fn link(&self, row: usize, column: usize, cards: usize) -> String {
         let middle = self.width() / 2.0;
         let end = middle + (number(column) - (number(cards) - 1.0) / 2.0) * PITCH;
-        let (mut x, mut y) = (middle, CARD_HEIGHT);
+        let mut x = middle;
+        let mut y = CARD_HEIGHT;
         let mut path = format!("M{} {}", decimal(x), decimal(y));
         for between in self.rows.iter().take(row) {
             // A card is in the middle of a row with an odd number of them.
@@ -76,7 +77,9 @@ impl GraphLayout {
 
 fn curve(x: f64, y: f64, to_x: f64, to_y: f64) -> String {
     let half = decimal(f64::midpoint(y, to_y));
-    let (x, to_x, to_y) = (decimal(x), decimal(to_x), decimal(to_y));
+    let x = decimal(x);
+    let to_x = decimal(to_x);
+    let to_y = decimal(to_y);
     format!("C{x} {half} {to_x} {half} {to_x} {to_y}")
 }
 

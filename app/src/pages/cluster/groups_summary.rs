@@ -6,6 +6,7 @@ use quorate_model::ClusterView;
 
 use super::live_cluster::LiveCluster;
 use crate::{
+    api::groups::GroupsQuery,
     base::cluster_path,
     lazy_part::part,
     pages::groups,
@@ -24,9 +25,9 @@ part! {
 fn GroupsSummary(cluster: LiveCluster) -> impl IntoView {
     let place = memo(move || cluster.read(ClusterView::place));
     let groups = memo(move || groups::without_ages(cluster.read(|view| view.groups.clone())));
-    let query = move || groups::query::GroupsQuery {
+    let query = move || GroupsQuery {
         cluster: place.get(),
-        ..groups::query::GroupsQuery::default()
+        ..GroupsQuery::default()
     };
     view! {
         {reactive_view(move || groups.with(|groups| groups.as_ref().map(|groups| groups::summary_panels(&query(), groups))))}

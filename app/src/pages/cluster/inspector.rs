@@ -99,7 +99,10 @@ fn facts(view: &ClusterView, member: &MemberView) -> Vec<(&'static str, String)>
     if member.claims_leadership {
         named = format!("{named}, {}", words::CLAIMS);
     }
-    let reservation = view.maintenance.iter().find(|it| it.member == member.id);
+    let reservation = view
+        .maintenance
+        .iter()
+        .find(|reservation| reservation.member == member.id);
     let rows = [
         (words::ID, Some(member.id.to_string())),
         (words::ADDRESS, Some(member.address.clone())),
@@ -136,7 +139,9 @@ fn facts(view: &ClusterView, member: &MemberView) -> Vec<(&'static str, String)>
         (words::READS, Some(common::reads(member.reads).to_owned())),
         (
             maintenance::MAINTENANCE,
-            reservation.map(|it| maintenance::who_and_why(&it.by, &it.reason, it.until)),
+            reservation.map(|reservation| {
+                maintenance::who_and_why(&reservation.by, &reservation.reason, reservation.until)
+            }),
         ),
     ];
     rows.into_iter()

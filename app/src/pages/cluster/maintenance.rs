@@ -35,14 +35,16 @@ struct Access {
 /// With `is_banner`, the most urgent one is the banner. The others have one line each.
 #[component]
 pub fn OpenMaintenance(cluster: LiveCluster, is_banner: Memo<bool>) -> impl IntoView {
-    let (state, session, query) = (use_live().state, use_session(), use_query_map());
+    let state = use_live().state;
+    let session = use_session();
+    let query = use_query_map();
     let open = memo(move || {
         let mut open = state.with(|state| parsed::<Maintenance>(&state.maintenance));
         // Overdue ones first, then those whose members may be stopped.
-        open.sort_by_key(|it| {
+        open.sort_by_key(|maintenance| {
             (
-                it.state != MaintenanceState::Overdue,
-                it.state == MaintenanceState::Waiting,
+                maintenance.state != MaintenanceState::Overdue,
+                maintenance.state == MaintenanceState::Waiting,
             )
         });
         open
@@ -51,7 +53,7 @@ pub fn OpenMaintenance(cluster: LiveCluster, is_banner: Memo<bool>) -> impl Into
         cluster.read(|view: &ClusterView| {
             let may = |permission: Permission| {
                 let session = session.as_ref();
-                session.is_some_and(|it| it.allows_on(permission, &view.name, &view.tags))
+                session.is_some_and(|session| session.allows_on(permission, &view.name, &view.tags))
             };
             Access {
                 place: view.place(),
@@ -64,14 +66,15 @@ pub fn OpenMaintenance(cluster: LiveCluster, is_banner: Memo<bool>) -> impl Into
         let text = query
             .with(|query| query.get("problem"))
             .map(|code| words::problem(&code));
-        text.map(|text| view! { <p class="field-problem" role="alert">{text}</p> })
+        text.map(|text| view! { <p class="field-error" role="alert">{text}</p> })
     });
     let notices = reactive_view(move || {
-        let (access, is_banner) = (access.get(), is_banner.get());
+        let access = access.get();
+        let is_banner = is_banner.get();
         open.with(|open| {
             open.iter()
                 .enumerate()
-                .map(|(at, it)| notice(it, &access, is_banner && at == 0))
+                .map(|(at, maintenance)| notice(maintenance, &access, is_banner && at == 0))
                 .collect::<Vec<AnyView>>()
         })
     });

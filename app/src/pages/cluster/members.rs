@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{
     components::{
-        age::age_now,
         tags::{RoleTag, StateTag},
+        timestamp::age_now,
     },
     reactive::{keyed_list, memo, reactive_view},
     words::{cluster as words, figures},
@@ -24,7 +24,8 @@ pub fn Members(cluster: LiveCluster, chosen: Memo<Option<String>>) -> impl IntoV
     let known = |has: fn(&MemberView) -> bool| {
         memo(move || cluster.read(|view| view.members.iter().any(has)))
     };
-    let (zoned, versioned) = (known(|m| m.zone.is_some()), known(|m| m.version.is_some()));
+    let zoned = known(|m| m.zone.is_some());
+    let versioned = known(|m| m.version.is_some());
     let measured = known(|m| m.requests_per_second.is_some());
     let none = memo(move || ids.with(Vec::is_empty));
     view! {
@@ -143,9 +144,11 @@ fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) -> AnyView {
                 .collect();
             // Actions that the backend does not support are in the menu, with the reason.
             let offered = |verb: &Verb| {
-                let mut verdicts = member.actions.iter();
-                let verdict = verdicts.find(|verdict| verdict.action == *verb);
-                verdict.is_some_and(|it| !it.reasons.contains(&ReasonCode::NotSupported))
+                let verdict = member
+                    .actions
+                    .iter()
+                    .find(|verdict| verdict.action == *verb);
+                verdict.is_some_and(|verdict| !verdict.reasons.contains(&ReasonCode::NotSupported))
             };
             let first = primary_action(member, leads).filter(offered);
             let first = first.or_else(|| verbs.first().copied());
@@ -159,7 +162,10 @@ fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) -> AnyView {
         if verbs.is_empty() {
             return None;
         }
-        let more: Vec<Verb> = verbs.into_iter().filter(|it| Some(*it) != first).collect();
+        let more: Vec<Verb> = verbs
+            .into_iter()
+            .filter(|verb| Some(*verb) != first)
+            .collect();
         let button = first.map(|verb| {
             let button = format!("act-{}-{id}", verb.as_str());
             view! { <ActionButton cluster verb member=Some(id.clone()) leads appearance=ButtonStyle::Small id=button/> }

@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     components::{
-        Subject,
+        DialogSubject,
         links::recovery_link,
         open_menu::{Focus, close},
     },
@@ -25,11 +25,11 @@ pub fn menu(
     leads: bool,
     verbs: Vec<Verb>,
 ) -> AnyView {
-    let changes = verbs.into_iter();
-    let mut items: Vec<AnyView> = changes
+    let mut items: Vec<AnyView> = verbs
+        .into_iter()
         .map(|verb| item(cluster, id.clone(), leads, verb))
         .collect();
-    let maintenance = Subject::Maintenance(Some(id.clone()));
+    let maintenance = DialogSubject::Maintenance(Some(id.clone()));
     items.push(dialog_item(cluster, maintenance, MAINTENANCE));
     items.push(plan_item(cluster, replace(id.to_string())));
     list(format!("more-{id}"), name, items)
@@ -61,7 +61,9 @@ pub fn goals(view: &ClusterView) -> Vec<Goal> {
             with: Vec::new(),
         });
     }
-    if capability::of(&view.capabilities, Verb::Defragment).is_some_and(|it| it.supported) {
+    if capability::of(&view.capabilities, Verb::Defragment)
+        .is_some_and(|capability| capability.supported)
+    {
         goals.push(Goal::Defragment);
     }
     goals
@@ -87,10 +89,10 @@ fn list(id: String, name: &str, items: Vec<AnyView>) -> AnyView {
 
 fn plan_item(cluster: LiveCluster, goal: Goal) -> AnyView {
     let label = plans::goal(&goal);
-    dialog_item(cluster, Subject::Plan(goal), label)
+    dialog_item(cluster, DialogSubject::Plan(goal), label)
 }
 
-fn dialog_item(cluster: LiveCluster, subject: Subject, label: &'static str) -> AnyView {
+fn dialog_item(cluster: LiveCluster, subject: DialogSubject, label: &'static str) -> AnyView {
     let open = open_dialog(cluster, subject);
     let press = move |_| {
         close(Focus::ToOpener);
@@ -104,7 +106,7 @@ fn item(cluster: LiveCluster, id: MemberId, leads: bool, verb: Verb) -> AnyView 
     let Some(action) = action(verb, Some(&id), leads) else {
         return ().into_any();
     };
-    let press = open_dialog(cluster, Subject::Change(action));
+    let press = open_dialog(cluster, DialogSubject::Change(action));
     let refused = memo(move || {
         let refused =
             |view: &ClusterView| refusal(session.as_ref(), view, verdict(view, verb, Some(&id))?);

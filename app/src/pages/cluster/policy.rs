@@ -29,7 +29,7 @@ fn line(view: &ClusterView, session: Option<&UserSession>) -> Option<AnyView> {
         controls.push(view! { <a class="button" href=plan_path(id)>{label}</a> }.into_any());
     }
     let permission = Permission::Act(Verb::Promote);
-    if session.is_some_and(|it| it.allows_on(permission, &view.name, &view.tags)) {
+    if session.is_some_and(|session| session.allows_on(permission, &view.name, &view.tags)) {
         // The wait after a repair has both.
         if policy.can_resume {
             controls.push(button("resume", plans::RESUME));

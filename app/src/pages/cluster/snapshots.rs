@@ -47,8 +47,8 @@ fn facts(view: &ClusterView, now: quorate_model::Timestamp) -> Vec<(&'static str
         (words::STORED_IN, stored),
         (words::NEXT_RUN, snapshots.next.map(|next| next.in_words())),
     ];
-    let known = facts.into_iter();
-    known
+    facts
+        .into_iter()
         .filter_map(|(label, value)| Some((label, value?)))
         .collect()
 }

@@ -7,7 +7,7 @@ use quorate_model::{
 };
 
 use super::{
-    head, inspector, key_figures, live_cluster::LiveCluster, members, notices::notices, topology,
+    head, inspector, live_cluster::LiveCluster, members, notices::notices, topology,
     topology::Drawing,
 };
 use crate::{
@@ -47,7 +47,8 @@ fn table(view: ClusterView, access_role: AccessRole) -> String {
 
 fn graph(view: ClusterView, drawing: Drawing) -> String {
     part(view, AccessRole::Admin, |cluster| {
-        let (drawing, chosen) = (memo(move || drawing), Memo::new(|_| None));
+        let drawing = memo(move || drawing);
+        let chosen = Memo::new(|_| None);
         view! { <topology::Topology cluster drawing chosen/> }.into_any()
     })
 }
@@ -69,7 +70,7 @@ fn head_shows_status_and_update_time() {
 
 fn key_figures(view: ClusterView) -> String {
     part(view, AccessRole::Viewer, |cluster| {
-        view! { <key_figures::KeyFigures cluster/> }.into_any()
+        view! { <head::KeyFigures cluster/> }.into_any()
     })
 }
 

@@ -28,19 +28,19 @@ pub fn Tolerance(cluster: LiveCluster) -> impl IntoView {
     let moment = memo(move || now.get().unix_ms() / REDRAWN_MS);
     let chart = memo(move || {
         let now = Timestamp::from_unix_ms(moment.get().saturating_mul(REDRAWN_MS));
-        cluster.read(|view| Chart::of(&view.tolerance_history, now))
+        cluster.read(|view| ToleranceChart::of(&view.tolerance_history, now))
     });
-    let span = move || chart.with(|it| it.as_ref().map(|it| words::span(it.span)));
+    let span = move || chart.with(|chart| chart.as_ref().map(|chart| words::span(chart.span)));
     let aside = view! { <span class="panel-aside">{move || span()}</span> }.into_any();
     view! {
         <Panel id="tolerance" title=words::TOLERANCE aside>
-            <div class="panel-body">{reactive_view(move || chart.with(|it| draw(it.as_ref())))}</div>
+            <div class="panel-body">{reactive_view(move || chart.with(|chart| draw(chart.as_ref())))}</div>
         </Panel>
     }
     .into_any()
 }
 
-fn draw(chart: Option<&Chart>) -> AnyView {
+fn draw(chart: Option<&ToleranceChart>) -> AnyView {
     let Some(chart) = chart else {
         return view! { <p class="history-none">{words::NOT_POLLED}</p> }.into_any();
     };
@@ -72,7 +72,7 @@ fn draw(chart: Option<&Chart>) -> AnyView {
 
 /// The tolerated failures as a step line, with its axes.
 #[derive(Clone, Debug, PartialEq)]
-struct Chart {
+struct ToleranceChart {
     path: String,
     /// The values of the vertical axis. A lost majority is one step below 0, however many voters are
     /// missing.
@@ -84,7 +84,7 @@ struct Chart {
     span: u64,
 }
 
-impl Chart {
+impl ToleranceChart {
     /// `None` while there is no value.
     fn of(history: &[(Timestamp, Option<i64>)], now: Timestamp) -> Option<Self> {
         let (last_at, _) = *history.last()?;
@@ -112,7 +112,7 @@ impl Chart {
         let mut is_drawing = false;
         for (at, value) in shown.iter().chain([&(now, None)]) {
             let x = decimal(chart.x(*at));
-            let y = value.map(|it| decimal(chart.y(it.max(-1))));
+            let y = value.map(|tolerance| decimal(chart.y(tolerance.max(-1))));
             let step = match (is_drawing, y) {
                 (true, Some(y)) => format!("H{x}V{y}"),
                 (true, None) => format!("H{x}"),
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn tolerance_line_spans_known_time() {
-        let chart = Chart::of(&[(at(36), Some(2)), (at(42), Some(1))], at(48)).unwrap();
+        let chart = ToleranceChart::of(&[(at(36), Some(2)), (at(42), Some(1))], at(48)).unwrap();
         assert_eq!(chart.path, "M16 8H136V36H256");
         assert_eq!((chart.lowest, chart.highest, chart.now), (0, 2, 1));
         assert_eq!((chart.begin, chart.span), (at(36), 12 * 3_600_000));
@@ -157,7 +157,7 @@ mod tests {
 
     #[test]
     fn value_before_the_day_applies_from_its_start() {
-        let chart = Chart::of(
+        let chart = ToleranceChart::of(
             &[(at(1), Some(2)), (at(2), Some(1)), (at(36), Some(2))],
             at(48),
         )
@@ -168,7 +168,7 @@ mod tests {
 
     #[test]
     fn lost_majority_is_one_step_below_zero() {
-        let chart = Chart::of(&[(at(36), Some(1)), (at(42), Some(-3))], at(48)).unwrap();
+        let chart = ToleranceChart::of(&[(at(36), Some(1)), (at(42), Some(-3))], at(48)).unwrap();
         assert_eq!(chart.path, "M16 8H136V64H256");
         assert_eq!((chart.lowest, chart.now), (-1, -3));
     }
@@ -177,13 +177,13 @@ mod tests {
     fn time_without_watching_is_a_gap() {
         let history = [(at(36), Some(1)), (at(39), None), (at(42), Some(1))];
         assert_eq!(
-            Chart::of(&history, at(48)).unwrap().path,
+            ToleranceChart::of(&history, at(48)).unwrap().path,
             "M16 8H76M136 8H256"
         );
     }
 
     #[test]
     fn no_history_draws_nothing() {
-        assert!(Chart::of(&[], at(48)).is_none());
+        assert!(ToleranceChart::of(&[], at(48)).is_none());
     }
 }

@@ -16,10 +16,10 @@ use super::{
 };
 use crate::{
     components::{
-        age::age_now,
         decimal::decimal,
         spark::spark,
         tags::{RoleTag, Tone, slug},
+        timestamp::age_now,
     },
     reactive::{memo, reactive_view},
     words::{cluster as words, fleet::lag_label},
@@ -161,7 +161,8 @@ fn by_role(
             view! { <p class=class>{words::LEADER} ": " {words::no_leader(status)}</p> }.into_any()
         }
     };
-    let (width, height) = (decimal(layout.width()), decimal(layout.height()));
+    let width = decimal(layout.width());
+    let height = decimal(layout.height());
     let mut others = others.into_iter().map(|(id, _)| id);
     let rows = layout.rows.into_iter().map(|cards| {
         let row = others.by_ref().take(cards).collect();
@@ -219,8 +220,8 @@ fn cards_of(
     members: Vec<MemberId>,
     chosen: Memo<Option<String>>,
 ) -> Vec<AnyView> {
-    let cards = members.into_iter();
-    cards
+    members
+        .into_iter()
         .map(|id| view! { <li>{card(cluster, id, chosen)}</li> }.into_any())
         .collect()
 }
@@ -230,7 +231,8 @@ fn link(cluster: LiveCluster, id: MemberId, path: String) -> AnyView {
     let member = LiveMember::of(cluster, id);
     let class = memo(move || {
         // Grey during a maintenance, whatever the state.
-        let state = member.with_view(|_, it| it.maintenance.is_none().then_some(it.state));
+        let state =
+            member.with_view(|_, member| member.maintenance.is_none().then_some(member.state));
         match state.flatten().unwrap_or(MemberState::Unknown) {
             MemberState::InStep => "topo-link",
             MemberState::CatchingUp

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_model::{ClusterSummary, PictureMember};
 
-use super::row::{drawn, leader};
+use super::table::{drawn, leader};
 use crate::{
     base::cluster_path,
     components::{

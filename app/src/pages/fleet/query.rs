@@ -11,7 +11,7 @@ use crate::base::with_query;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FleetQuery {
     pub text: String,
-    pub problems: bool,
+    pub issues: bool,
     pub kind: Option<String>,
     pub tag: Option<String>,
     /// Sorted by name; otherwise by tolerance, the least first.
@@ -42,7 +42,7 @@ impl FleetQuery {
         let parameter = |name: &str| params.get(name).filter(|value| !value.is_empty());
         Self {
             text: parameter("q").unwrap_or_default(),
-            problems: parameter("issues").is_some(),
+            issues: parameter("issues").is_some(),
             kind: parameter("kind"),
             tag: parameter("tag"),
             by_name: parameter("sort").as_deref() == Some("name"),
@@ -60,7 +60,7 @@ impl FleetQuery {
             .tag
             .as_ref()
             .is_none_or(|tag| cluster.tags.contains(tag));
-        kind && tag && (!self.problems || needs_attention(cluster)) && self.reads(cluster)
+        kind && tag && (!self.issues || needs_attention(cluster)) && self.reads(cluster)
     }
 
     /// The row must contain every typed word.
@@ -106,8 +106,8 @@ impl FleetQuery {
     }
 
     #[must_use]
-    pub fn problems_toggled(mut self) -> Self {
-        self.problems = !self.problems;
+    pub fn issues_toggled(mut self) -> Self {
+        self.issues = !self.issues;
         self
     }
 
@@ -135,10 +135,10 @@ impl FleetQuery {
         let text = (!self.text.is_empty()).then(|| ("q", self.text.clone()));
         let kind = self.kind.clone().map(|kind| ("kind", kind));
         let tag = self.tag.clone().map(|tag| ("tag", tag));
-        let problems = self.problems.then(|| ("issues", "1".to_owned()));
+        let issues = self.issues.then(|| ("issues", "1".to_owned()));
         let sort = self.by_name.then(|| ("sort", "name".to_owned()));
         let rows = self.all.then(|| ("rows", "all".to_owned()));
-        [text, kind, tag, problems, sort, rows]
+        [text, kind, tag, issues, sort, rows]
             .into_iter()
             .flatten()
             .collect()
@@ -184,7 +184,7 @@ mod tests {
     fn query_survives_url_round_trip() {
         let query = FleetQuery {
             text: "eu west&x".to_owned(),
-            problems: true,
+            issues: true,
             kind: Some("OpenBao".to_owned()),
             tag: Some("prod".to_owned()),
             by_name: true,

@@ -1,13 +1,24 @@
 //! The table of clusters. It has only the rows that the user has scrolled to, because hundreds of
 //! rows would make every update slow.
 
-use leptos::{ev, prelude::*};
+use std::collections::BTreeSet;
 
-use super::{query::FleetQuery, row::ClusterRow};
+use leptos::{ev, prelude::*};
+use quorate_domain::view::risk_order;
+use quorate_model::{ClusterSummary, LeaderStatus};
+
+use super::query::FleetQuery;
 use crate::{
-    base::path,
+    base::{cluster_path, path},
+    components::{
+        ring::{RingSize, groups_ring, ring},
+        spark::spark,
+        tags::Tone,
+        unbroken::unbroken,
+    },
+    live::use_live,
     reactive::{keyed_list, memo, reactive_view},
-    words::fleet as words,
+    words::{cluster::first_sentence, figures, fleet as words},
 };
 
 /// The number of rows at first: more than a screen shows.
@@ -122,4 +133,166 @@ pub fn rows_on_screen() -> String {
         row = element.next_element_sibling();
     }
     names
+}
+
+#[component]
+pub fn ClusterRow(name: String) -> impl IntoView {
+    let state = use_live().state;
+    let href = cluster_path(&name);
+    let wanted = name.clone();
+    let id = name.clone();
+    let cluster = memo(move || {
+        state.with(|state| {
+            // They are sorted by name.
+            let place = state
+                .fleet
+                .binary_search_by(|cluster| cluster.name.as_str().cmp(&wanted));
+            place.ok().and_then(|at| state.fleet.get(at).cloned())
+        })
+    });
+    let of = move |cell: fn(&ClusterSummary) -> AnyView| {
+        move || cluster.with(|cluster| cluster.as_ref().map(cell))
+    };
+    view! {
+        <tr data-cluster=id>
+            <th scope="row" class="fleet-cluster">
+                <div class="fleet-name">
+                    {of(|cluster| drawn(cluster, RingSize::Small))}
+                    <a href=href>{name}</a>
+                    <span class="under">{of(|cluster| cluster.title.clone().into_any())}</span>
+                </div>
+            </th>
+            <td class="fleet-leader"><span class="fleet-label">{words::LEADER} " "</span>{of(|cluster| unbroken(&leader(cluster)))}</td>
+            <td class="fleet-tolerance">{of(tolerance)}</td>
+            <td class="fleet-issue">{of(issue)}</td>
+            <td class="num fleet-lag"><span class="fleet-label">{words::LAG} " "</span>{of(|cluster| lag(cluster).into_any())}</td>
+            <td class="num fleet-spark">{of(|cluster| spark(&cluster.lag_history, line(cluster), Some(words::lag_label(&cluster.lag_history))))}</td>
+        </tr>
+    }
+}
+
+/// The ring of a cluster. A program with many groups has no voters of its own.
+pub fn drawn(cluster: &ClusterSummary, size: RingSize) -> AnyView {
+    let tone = Tone::of_summary(cluster);
+    if words::has_groups(cluster) {
+        return groups_ring(tone, size);
+    }
+    ring(&cluster.members, &cluster.quorum, tone, size)
+}
+
+/// The leader's name, or why there is none.
+pub fn leader(cluster: &ClusterSummary) -> String {
+    let named = cluster.leader.member.as_ref();
+    let named = named.map(|id| cluster.name_of(id).to_owned());
+    match (cluster.leader.status, named) {
+        (LeaderStatus::Agreed, Some(name)) => name,
+        (LeaderStatus::Disputed, _) => words::DISPUTED.to_owned(),
+        (LeaderStatus::None, _) => words::NO_LEADER.to_owned(),
+        _ if words::has_groups(cluster) => words::LEADER_OF_EACH.to_owned(),
+        _ => words::LEADER_UNKNOWN.to_owned(),
+    }
+}
+
+fn tolerance(cluster: &ClusterSummary) -> AnyView {
+    let (label, text) = words::tolerance(cluster);
+    let label = label.map(|label| view! { <span class="fleet-label">{label} " "</span> });
+    view! { <span class=format!("tag {}", Tone::of_summary(cluster).class())>{label} {text}</span> }
+        .into_any()
+}
+
+fn line(cluster: &ClusterSummary) -> Tone {
+    match Tone::of_summary(cluster) {
+        Tone::Ok => Tone::Plain,
+        tone => tone,
+    }
+}
+
+fn issue(cluster: &ClusterSummary) -> AnyView {
+    match cluster.issues.first() {
+        Some(issue) => unbroken(&first_sentence(&issue.text).0),
+        None => view! { <span class="fleet-nothing">{words::NO_ISSUE}</span> }.into_any(),
+    }
+}
+
+fn lag(cluster: &ClusterSummary) -> String {
+    cluster
+        .worst_lag
+        .map_or_else(|| words::LAG_UNKNOWN.to_owned(), figures::number)
+}
+
+/// The cluster names in the order of the last sort.
+///
+/// It stays the same while the page is open; the user can sort again.
+#[derive(Clone, Copy)]
+pub struct RowOrder(RwSignal<Vec<String>>);
+
+impl RowOrder {
+    /// The order of the live state: clusters that tolerate the fewest failures first.
+    #[must_use]
+    pub fn from_live_state() -> Self {
+        let names = use_live().state.with_untracked(|state| names(&state.fleet));
+        Self(RwSignal::new(names))
+    }
+
+    pub fn sort_again(&self, fleet: &[ClusterSummary]) {
+        self.0.set(names(fleet));
+    }
+
+    /// Whether sorting again would change the order of the existing rows.
+    #[must_use]
+    pub fn is_outdated(&self, fleet: &[ClusterSummary]) -> bool {
+        let now = names(fleet);
+        let current = self.0.with(|current| in_order_of(current, &now));
+        current != now
+    }
+
+    /// The names to show, in order.
+    #[must_use]
+    pub fn shown(&self, query: &FleetQuery, fleet: &[ClusterSummary]) -> Vec<String> {
+        let matching: Vec<String> = fleet
+            .iter()
+            .filter(|cluster| query.matches(cluster))
+            .map(|cluster| cluster.name.0.clone())
+            .collect();
+        if query.by_name {
+            let mut names = matching;
+            names.sort();
+            return names;
+        }
+        self.0.with(|current| in_order_of(current, &matching))
+    }
+}
+
+/// The names, most at risk first.
+fn names(fleet: &[ClusterSummary]) -> Vec<String> {
+    let mut rows: Vec<&ClusterSummary> = fleet.iter().collect();
+    rows.sort_by_key(|cluster| risk_order(cluster));
+    rows.into_iter()
+        .map(|cluster| cluster.name.0.clone())
+        .collect()
+}
+
+/// `names` in the order of `current`; names that are not in `current` come last, in their own order.
+fn in_order_of(current: &[String], names: &[String]) -> Vec<String> {
+    let (known, wanted): (BTreeSet<_>, BTreeSet<_>) =
+        (current.iter().collect(), names.iter().collect());
+    let existing = current.iter().filter(|name| wanted.contains(name));
+    let new = names.iter().filter(|name| !known.contains(name));
+    existing.chain(new).cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::in_order_of;
+
+    fn names(text: &str) -> Vec<String> {
+        text.chars().map(String::from).collect()
+    }
+
+    #[test]
+    fn keeps_order_and_appends_new_rows() {
+        assert_eq!(in_order_of(&names("cab"), &names("abcd")), names("cabd"));
+        assert_eq!(in_order_of(&names("cab"), &names("ba")), names("ab"));
+        assert_eq!(in_order_of(&[], &names("ba")), names("ba"));
+    }
 }

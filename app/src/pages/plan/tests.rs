@@ -2,13 +2,11 @@
 
 use quorate_model::{Goal, NextStep, Plan, PlanState};
 
-use super::{details, forms};
+use super::details;
 use crate::{
     live::ShownPlan,
-    rendered::{
-        assert_contains, html,
-        plans::{recovery, restart},
-    },
+    pages::plan,
+    rendered::{assert_contains, html, recovery, restart},
 };
 
 fn page(plan: Plan, can_control: bool) -> String {
@@ -96,7 +94,7 @@ fn plan_survives_the_live_document() {
 fn proposed_plan_can_be_started_or_dismissed() {
     let controls = |can_control: bool| {
         let shown = ShownPlan::new(restart(PlanState::Proposed, 0, 3), can_control);
-        html(|| leptos::prelude::IntoAny::into_any(forms::controls(&shown)))
+        html(|| leptos::prelude::IntoAny::into_any(plan::controls(&shown)))
     };
     let texts = ["value=\"start\"", "Dismiss", "value=\"ab12\""];
     assert_contains(&controls(true), &texts);

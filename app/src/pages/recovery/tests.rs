@@ -4,7 +4,7 @@
 use quorate_model::{NextStep, PlanState};
 
 use super::*;
-use crate::rendered::{assert_contains, at, check, html, plans::recovery};
+use crate::rendered::{assert_contains, at, check, html, recovery};
 
 /// The page for an administrator, after `change` has adjusted the plan.
 fn page(change: impl FnOnce(&mut Plan)) -> RecoveryPage {

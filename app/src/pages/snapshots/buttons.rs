@@ -3,11 +3,11 @@
 use leptos::prelude::*;
 use quorate_model::{Action, ClusterName, Permission, Verb};
 
-use super::Cluster;
+use super::ListedCluster;
 use crate::{
     api::snapshots::{SnapshotCheck, SnapshotRow},
     base::{path, recovery_path, segment},
-    components::{Subject, change_button::change_button},
+    components::{DialogSubject, change_button::change_button},
     session::use_session,
     words::{cluster as cluster_words, snapshots as words},
 };
@@ -17,8 +17,8 @@ const RESTORE: Permission = Permission::Act(Verb::Recover);
 const MENU_ITEM: &str = "menu-item";
 
 /// Leads to the recovery page, which every user may read. With several clusters, it lists them first.
-pub(super) fn recover(clusters: &[Cluster]) -> Option<AnyView> {
-    let page = |cluster: &Cluster| recovery_path(cluster.name.as_str(), &[]);
+pub(super) fn recover(clusters: &[ListedCluster]) -> Option<AnyView> {
+    let page = |cluster: &ListedCluster| recovery_path(cluster.name.as_str(), &[]);
     match clusters {
         [] => None,
         [only] => Some(link(
@@ -30,7 +30,7 @@ pub(super) fn recover(clusters: &[Cluster]) -> Option<AnyView> {
         all => {
             let items = all
                 .iter()
-                .map(|it| link(page(it), MENU_ITEM, it.name.as_str(), None));
+                .map(|cluster| link(page(cluster), MENU_ITEM, cluster.name.as_str(), None));
             Some(menu(
                 "menu choose-cluster",
                 words::RECOVER,
@@ -42,14 +42,15 @@ pub(super) fn recover(clusters: &[Cluster]) -> Option<AnyView> {
 }
 
 /// The button and the menu in the row of a cluster.
-pub(super) fn of_cluster(cluster: &Cluster, newest: Option<&SnapshotRow>) -> AnyView {
-    let (name, tags) = (&cluster.name, &cluster.tags);
+pub(super) fn of_cluster(cluster: &ListedCluster, newest: Option<&SnapshotRow>) -> AnyView {
+    let name = &cluster.name;
+    let tags = &cluster.tags;
     let take = is_allowed(TAKE, name, tags).then(|| {
         let label = format!("{}, {name}", words::TAKE_NOW);
-        let subject = Subject::Change(Action::Snapshot);
+        let subject = DialogSubject::Change(Action::Snapshot);
         change_button(name, tags, subject, words::TAKE_NOW, label)
     });
-    let mut items = newest.map_or_else(Vec::new, |it| of_snapshot(it, tags, MENU_ITEM));
+    let mut items = newest.map_or_else(Vec::new, |snapshot| of_snapshot(snapshot, tags, MENU_ITEM));
     let page = recovery_path(name.as_str(), &[]);
     items.push(link(page, MENU_ITEM, words::RECOVER_THIS, None));
     let label = cluster_words::more_for(name.as_str());
@@ -63,7 +64,8 @@ pub(super) fn of_snapshot(
     tags: &[String],
     class: &'static str,
 ) -> Vec<AnyView> {
-    let (cluster, at) = (&snapshot.cluster, snapshot.at.in_words());
+    let cluster = &snapshot.cluster;
+    let at = snapshot.at.in_words();
     let mut links = Vec::new();
     if snapshot.is_file && is_allowed(Permission::DownloadSnapshot, cluster, tags) {
         // Without the attribute `download`, with which the browser would save a step-up page as the file.
@@ -106,15 +108,16 @@ fn is_allowed(permission: Permission, cluster: &ClusterName, tags: &[String]) ->
 }
 
 /// The roles that users need for the buttons that their rows do not have.
-pub(super) fn missing_roles(clusters: &[Cluster]) -> Option<AnyView> {
+pub(super) fn missing_roles(clusters: &[ListedCluster]) -> Option<AnyView> {
     let buttons = [
         (words::RESTORE, RESTORE),
         (words::DOWNLOAD, Permission::DownloadSnapshot),
         (words::TAKE_NOW, TAKE),
     ];
     let missing = buttons.into_iter().filter(|(_, permission)| {
-        let mut clusters = clusters.iter();
-        !clusters.all(|cluster| is_allowed(*permission, &cluster.name, &cluster.tags))
+        !clusters
+            .iter()
+            .all(|cluster| is_allowed(*permission, &cluster.name, &cluster.tags))
     });
     let missing = missing
         .map(|(text, permission)| cluster_words::disabled(text, &cluster_words::needs(permission)))

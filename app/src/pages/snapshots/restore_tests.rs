@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_model::{ClusterName, ClusterSummary, IssueCode};
 
-use super::{fact_list, tag, with_age};
+use super::{TagLabel, fact_list, tag, with_age};
 use crate::{
     api::snapshots::{RestoreState, RestoreTestRow},
     base::{path, with_query},
@@ -21,8 +21,11 @@ pub(super) const fn is_issue(code: IssueCode) -> bool {
 /// How many issues about restore tests each cluster has.
 pub(super) fn issues(fleet: &[ClusterSummary]) -> Vec<usize> {
     let counts = fleet.iter().map(|cluster| {
-        let issues = cluster.issues.iter();
-        issues.filter(|it| is_issue(it.code)).count()
+        cluster
+            .issues
+            .iter()
+            .filter(|issue| is_issue(issue.code))
+            .count()
     });
     counts.collect()
 }
@@ -35,7 +38,7 @@ pub(super) fn of<'a>(
 }
 
 /// For the sentence of the page: the clusters in each state that leaves a doubt.
-pub(super) fn problems(tests: &[RestoreTestRow]) -> [(&'static str, Vec<&str>); 4] {
+pub(super) fn clusters_by_issue(tests: &[RestoreTestRow]) -> [(&'static str, Vec<&str>); 4] {
     let states = [
         (words::TEST_FAILED, RestoreState::Failed),
         (words::TEST_OVERDUE, RestoreState::Overdue),
@@ -48,13 +51,13 @@ pub(super) fn problems(tests: &[RestoreTestRow]) -> [(&'static str, Vec<&str>); 
     })
 }
 
-pub(super) const fn label(state: RestoreState) -> (Tone, &'static str) {
+pub(super) const fn label(state: RestoreState) -> TagLabel {
     match state {
-        RestoreState::Untested => (Tone::Warn, words::NEVER_TESTED),
-        RestoreState::Failed => (Tone::Bad, words::FAILED),
-        RestoreState::Overdue => (Tone::Warn, words::OVERDUE),
-        RestoreState::WithoutKeys => (Tone::Plain, words::WITHOUT_KEYS),
-        RestoreState::Passed => (Tone::Ok, words::PASSED),
+        RestoreState::Untested => TagLabel::new(Tone::Warn, words::NEVER_TESTED),
+        RestoreState::Failed => TagLabel::new(Tone::Bad, words::FAILED),
+        RestoreState::Overdue => TagLabel::new(Tone::Warn, words::OVERDUE),
+        RestoreState::WithoutKeys => TagLabel::new(Tone::Plain, words::WITHOUT_KEYS),
+        RestoreState::Passed => TagLabel::new(Tone::Ok, words::PASSED),
     }
 }
 
@@ -77,6 +80,7 @@ pub(super) fn panel(tests: &[RestoreTestRow], only: Option<&str>) -> Option<AnyV
     let shown = tests.iter().filter(is_shown);
     let test = shown.max_by_key(|test| (test.state == RestoreState::Failed, test.at))?;
     let title = format!("{} · {}", words::LATEST_RESTORE_TEST, test.cluster);
-    let (aside, facts) = (tag(label(test.state)), fact_list(&test.facts));
+    let aside = tag(label(test.state));
+    let facts = fact_list(&test.facts);
     Some(view! { <Panel id="restore-test" title=title aside=aside>{facts}</Panel> }.into_any())
 }

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_model::{Permission, ScheduleStatus, Verb};
 
-use super::{Cluster, fact_list, tag};
+use super::{ListedCluster, TagLabel, fact_list, tag};
 use crate::{
     base::{path, segment},
     components::{panel::Panel, tags::Tone},
@@ -11,16 +11,16 @@ use crate::{
     words::snapshots as words,
 };
 
-pub(super) fn panels(clusters: &[Cluster], schedules: &[ScheduleStatus]) -> Vec<AnyView> {
+pub(super) fn panels(clusters: &[ListedCluster], schedules: &[ScheduleStatus]) -> Vec<AnyView> {
     let panels = schedules.iter().map(|schedule| panel(clusters, schedule));
     panels.collect()
 }
 
-fn panel(clusters: &[Cluster], schedule: &ScheduleStatus) -> AnyView {
+fn panel(clusters: &[ListedCluster], schedule: &ScheduleStatus) -> AnyView {
     let state = if schedule.paused {
-        (Tone::Warn, words::PAUSED)
+        TagLabel::new(Tone::Warn, words::PAUSED)
     } else {
-        (Tone::Ok, words::ACTIVE)
+        TagLabel::new(Tone::Ok, words::ACTIVE)
     };
     let names = schedule
         .clusters
@@ -34,7 +34,11 @@ fn panel(clusters: &[Cluster], schedule: &ScheduleStatus) -> AnyView {
         (words::STORED_IN, storages),
         (words::KEEPS, words::keeps(schedule.keep)),
     ];
-    let leaving: usize = schedule.clusters.iter().map(|it| it.to_delete.len()).sum();
+    let leaving: usize = schedule
+        .clusters
+        .iter()
+        .map(|cluster| cluster.to_delete.len())
+        .sum();
     if leaving > 0 {
         facts.push((words::NEXT_RUN_DELETES, words::old_snapshots(leaving)));
     }
@@ -58,10 +62,12 @@ fn panel(clusters: &[Cluster], schedule: &ScheduleStatus) -> AnyView {
 }
 
 /// Run now, and pause or resume. Only for users who may take snapshots of all its clusters.
-fn buttons(clusters: &[Cluster], schedule: &ScheduleStatus) -> Option<AnyView> {
+fn buttons(clusters: &[ListedCluster], schedule: &ScheduleStatus) -> Option<AnyView> {
     let session = use_session()?;
     let is_allowed = schedule.clusters.iter().all(|scheduled| {
-        let cluster = clusters.iter().find(|it| it.name == scheduled.name);
+        let cluster = clusters
+            .iter()
+            .find(|cluster| cluster.name == scheduled.name);
         let tags = cluster.map_or(&[][..], |cluster| &cluster.tags);
         session.allows_on(Permission::Act(Verb::Snapshot), &scheduled.name, tags)
     });

@@ -14,7 +14,7 @@ use super::{
     roster::{NodeRole, RosterNode},
     token_file,
 };
-use crate::{identity::Identity, types::member_of};
+use crate::{identity::NodeIdentity, types::member_of};
 
 /// Time limit for a node to listen.
 const START_TIMEOUT: Duration = Duration::from_secs(20);
@@ -58,7 +58,7 @@ pub async fn spawn(shared: &Shared, entry: &RosterNode) -> Result<Child, DemoErr
 }
 
 async fn listening(shared: &Shared, entry: &RosterNode, pid: Option<u32>) -> Option<NodeLine> {
-    let identity = Identity::read(&shared.dir(entry.id)).ok().flatten()?;
+    let identity = NodeIdentity::read(&shared.dir(entry.id)).ok().flatten()?;
     let url = format!("http://{}", identity.address);
     let pid = pid?;
     let line = || NodeLine {

@@ -5,10 +5,8 @@ use std::time::Duration;
 use openraft::{ServerState, async_runtime::watch::WatchReceiver};
 use quorate_agent_openraft::wire::{ChangeRequest, State, Verb};
 use quorate_demo::node::{Node, NodeError};
-use quorate_test_support::{
-    openraft::{Cluster, code},
-    wait,
-};
+use quorate_test_base::wait;
+use quorate_test_support::openraft::{Cluster, code};
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -98,7 +96,9 @@ async fn accident_33_agent_reports_leader_stopped_by_wiped_voter() {
     std::fs::remove_dir_all(cluster.node_dir(wiped)).unwrap();
 
     // The program itself refuses to restart without data.
-    let refused = Node::start(&cluster.options(wiped, false)).await;
+    let mut restart = cluster.first_start_options(wiped);
+    restart.first_start = false;
+    let refused = Node::start(&restart).await;
     assert!(matches!(refused, Err(NodeError::Empty(_))));
 
     // Forced at its old address, as an uninformed operator would do.
@@ -108,7 +108,7 @@ async fn accident_33_agent_reports_leader_stopped_by_wiped_voter() {
         .find(|m| m.id == format!("node-{wiped}"))
         .unwrap()
         .address;
-    let mut options = cluster.options(wiped, true);
+    let mut options = cluster.first_start_options(wiped);
     options.listen = address.parse().unwrap();
     let empty = wait::for_some("its old address is free", wait::DEFAULT, async || {
         Node::start(&options).await.ok()
@@ -172,7 +172,7 @@ async fn accident_34_rejects_no_ops_and_keeps_revision() {
     );
 
     // An empty node that claims to be node-4, at another address.
-    let mut options = cluster.options(4, true);
+    let mut options = cluster.first_start_options(4);
     options.dir = cluster.dir.path().join("another-4");
     let double = Node::start(&options).await.unwrap();
     let address = format!("http://{}", double.address);
@@ -184,7 +184,7 @@ async fn accident_34_rejects_no_ops_and_keeps_revision() {
     let member = format!("http://{}", cluster.nodes[&2].address);
     let added = cluster.ask(Verb::AddLearner, None, Some(member)).await;
     assert_eq!(code(&added), "newcomer-not-empty");
-    let mut options = cluster.options(8, true);
+    let mut options = cluster.first_start_options(8);
     options.cluster_id = "c2".to_owned();
     let stranger = Node::start(&options).await.unwrap();
     let address = format!("http://{}", stranger.address);

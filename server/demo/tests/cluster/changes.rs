@@ -2,10 +2,8 @@
 
 use openraft::{Instant as _, async_runtime::watch::WatchReceiver as _};
 use quorate_agent_openraft::wire::{ChangeRequest, Outcome, Role, State, Verb};
-use quorate_test_support::{
-    openraft::{Cluster, code},
-    wait,
-};
+use quorate_test_base::wait;
+use quorate_test_support::openraft::{Cluster, code};
 
 fn role_in(view: &quorate_agent_openraft::wire::GroupView, member: &str) -> Option<Role> {
     view.membership

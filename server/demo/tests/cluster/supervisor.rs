@@ -10,7 +10,7 @@ use std::{
 };
 
 use quorate_agent_openraft::wire::{GroupView, Role};
-use quorate_test_support::{process, tools, wait};
+use quorate_test_base::{process, tools, wait};
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use serde_json::json;
 use tempfile::TempDir;
@@ -24,6 +24,11 @@ struct Line {
     url: String,
     pid: Pid,
     spare: bool,
+}
+
+enum Consistency {
+    Linearizable,
+    Stale,
 }
 
 impl Line {
@@ -145,7 +150,12 @@ impl Demo {
         .await;
     }
 
-    async fn read_all(&self, url: &str, stale: bool) -> Option<BTreeMap<String, String>> {
+    async fn read_all(
+        &self,
+        url: &str,
+        consistency: Consistency,
+    ) -> Option<BTreeMap<String, String>> {
+        let stale = matches!(consistency, Consistency::Stale);
         let url = format!("{url}/kv?prefix=kept-&stale={stale}");
         let response = self.http.get(url).send().await.ok()?;
         response.error_for_status().ok()?.json().await.ok()
@@ -228,12 +238,16 @@ async fn no_acknowledged_write_is_lost_when_nodes_restart() {
     }
     demo.until("all read back from the leader", async |demo| {
         let (leader, _) = demo.leader().await;
-        (demo.read_all(&leader.url, false).await? == acknowledged).then_some(())
+        (demo
+            .read_all(&leader.url, Consistency::Linearizable)
+            .await?
+            == acknowledged)
+            .then_some(())
     })
     .await;
     for member in &members {
         demo.until("all read back from each", async |demo| {
-            (demo.read_all(&member.url, true).await? == acknowledged).then_some(())
+            (demo.read_all(&member.url, Consistency::Stale).await? == acknowledged).then_some(())
         })
         .await;
     }
@@ -264,7 +278,10 @@ async fn second_run_on_same_folder_keeps_the_cluster() {
         .collect();
     assert_eq!(after, before);
     let (leader, view) = second.leader().await;
-    let values = second.read_all(&leader.url, false).await.unwrap();
+    let values = second
+        .read_all(&leader.url, Consistency::Linearizable)
+        .await
+        .unwrap();
     assert_eq!(values["kept-1"], "over the night");
     let roles: Vec<Role> = view
         .membership

@@ -3,12 +3,13 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use quorate_audit_sinks::{Lock, LockMode, Transport};
+use quorate_audit_sinks::{Lock, LockMode, SyslogTransport};
+use quorate_clock::TimeSpan;
 use serde::Deserialize;
 use url::Url;
 
 use super::is_plain_name;
-use crate::{configuration::TimeSpan, identity::protected};
+use crate::identity::protected;
 
 const ALARM_AFTER: Duration = Duration::from_secs(60);
 
@@ -48,11 +49,11 @@ pub enum CopyContent {
 
 /// One block of `[[audit.copies]]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Destination {
+pub struct CopyDestination {
     pub name: String,
     pub what: CopyContent,
     pub alarm_after: Duration,
-    pub to: Target,
+    pub to: CopyTarget,
     pub certificates: Certificates,
 }
 
@@ -65,7 +66,7 @@ pub struct Certificates {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Target {
+pub enum CopyTarget {
     File(PathBuf),
     Webhook {
         url: Url,
@@ -73,7 +74,7 @@ pub enum Target {
         secret_file: Option<PathBuf>,
     },
     Syslog {
-        transport: Transport,
+        transport: SyslogTransport,
         host: String,
         port: u16,
     },
@@ -89,7 +90,7 @@ pub enum Target {
     },
 }
 
-impl Target {
+impl CopyTarget {
     /// The URL, if the destination uses HTTP.
     #[must_use]
     pub const fn url(&self) -> Option<&Url> {
@@ -120,8 +121,8 @@ impl Target {
 
 impl CopySection {
     /// # Errors
-    /// Describes the first problem, with the name of the destination and the key.
-    pub fn destination(self) -> Result<Destination, String> {
+    /// Describes the first error, with the name of the destination and the key.
+    pub fn destination(self) -> Result<CopyDestination, String> {
         if !is_plain_name(&self.name) {
             return Err("name: expected letters, digits, - and _, like \"siem\"".to_owned());
         }
@@ -132,13 +133,15 @@ impl CopySection {
             Some(_) => return Err(self.wrong("what", "checkpoints, entries or reports")),
         };
         let to = match self.to.as_str() {
-            "file" => Target::File(self.needed("path", &self.path, "a file's path")?.into()),
+            "file" => CopyTarget::File(self.needed("path", &self.path, "a file's path")?.into()),
             "webhook" => self.webhook()?,
             "syslog" => self.syslog()?,
             "objects" => self.objects()?,
             _ => return Err(self.wrong("to", "file, webhook, syslog or objects")),
         };
-        if what == CopyContent::Reports && matches!(to, Target::File(_) | Target::Syslog { .. }) {
+        if what == CopyContent::Reports
+            && matches!(to, CopyTarget::File(_) | CopyTarget::Syslog { .. })
+        {
             let expected =
                 "webhook or objects for reports; for a local folder, set `storage` of the report";
             return Err(self.wrong("to", expected));
@@ -150,7 +153,7 @@ impl CopySection {
         if alarm_after.is_zero() {
             return Err(self.wrong("alarm_after", "a duration above 0"));
         }
-        Ok(Destination {
+        Ok(CopyDestination {
             name: self.name,
             what,
             alarm_after,
@@ -174,29 +177,29 @@ impl CopySection {
         }
     }
 
-    fn webhook(&self) -> Result<Target, String> {
+    fn webhook(&self) -> Result<CopyTarget, String> {
         let expected = "a URL like \"https://keeper.example/quorate\", without a password";
         let url = Url::parse(&self.url).ok().filter(protected);
-        Ok(Target::Webhook {
+        Ok(CopyTarget::Webhook {
             url: url.ok_or_else(|| self.wrong("url", expected))?,
             token_file: self.token_file.clone(),
             secret_file: self.secret_file.clone(),
         })
     }
 
-    fn syslog(&self) -> Result<Target, String> {
+    fn syslog(&self) -> Result<CopyTarget, String> {
         let expected = "\"tls://logs.example:6514\", or \"tcp://127.0.0.1:601\" on this machine";
         let wrong = || self.wrong("address", expected);
         let url = Url::parse(&self.address).map_err(|_| wrong())?;
         let host = url.host_str().filter(|host| !host.is_empty());
         let (transport, port) = match url.scheme() {
-            "tls" => (Transport::Tls, url.port().unwrap_or(6514)),
-            "tcp" if is_loopback(host) => (Transport::Tcp, url.port().unwrap_or(601)),
+            "tls" => (SyslogTransport::Tls, url.port().unwrap_or(6514)),
+            "tcp" if is_loopback(host) => (SyslogTransport::Tcp, url.port().unwrap_or(601)),
             _ => return Err(wrong()),
         };
         let plain = url.username().is_empty() && matches!(url.path(), "" | "/");
         match host.filter(|_| plain && url.query().is_none()) {
-            Some(host) => Ok(Target::Syslog {
+            Some(host) => Ok(CopyTarget::Syslog {
                 transport,
                 host: host.to_owned(),
                 port,
@@ -205,7 +208,7 @@ impl CopySection {
         }
     }
 
-    fn objects(&self) -> Result<Target, String> {
+    fn objects(&self) -> Result<CopyTarget, String> {
         let expected = "a URL like \"https://s3.example\", without a path";
         let endpoint = Url::parse(&self.endpoint).ok().filter(protected);
         let endpoint = endpoint.filter(|url| url.path() == "/" && url.query().is_none());
@@ -217,7 +220,7 @@ impl CopySection {
         }
         let secret = "the file with the secret of the access key";
         let secret = self.needed("secret_key_file", &self.secret_key_file, secret)?;
-        Ok(Target::Objects {
+        Ok(CopyTarget::Objects {
             endpoint: endpoint.ok_or_else(|| self.wrong("endpoint", expected))?,
             bucket: self.needed("bucket", &self.bucket, "the bucket's name")?,
             prefix: prefix.clone(),
@@ -236,7 +239,7 @@ impl CopySection {
             Some("compliance") => LockMode::Compliance,
             Some(_) => return Err(self.wrong("lock_mode", "governance or compliance")),
         };
-        let days = self.lock.and_then(|it| u32::try_from(it.days()).ok());
+        let days = self.lock.and_then(|lock| u32::try_from(lock.days()).ok());
         let days = days.filter(|days| (1..=36_500).contains(days));
         let days = days.ok_or_else(|| self.wrong("lock", "1d to 36500d"))?;
         Ok(Some(Lock { mode, days }))

@@ -18,7 +18,6 @@ use crate::{
         auth::sessions,
         guards::problems::HttpError,
         redirects::see_other,
-        rest::bearer_token,
         state::Console,
         static_pages::{frame, html},
     },
@@ -100,10 +99,10 @@ pub async fn entered(
         .get::<BreakGlassSession>(BREAK_GLASS_SESSION_KEY)
         .await?;
     let ours = is_break_glass(console) && account.as_deref() == Some(BREAK_GLASS);
-    let (Some(entered), Some(id), true) = (entered, session.id(), ours) else {
+    if !ours {
         return Ok(None);
-    };
-    Ok(Some((entered, sessions::hash(id))))
+    }
+    Ok(entered.zip(session.id().map(sessions::hash)))
 }
 
 /// The operator for an API client on the socket: its bearer token is the session id.
@@ -112,10 +111,10 @@ pub async fn entered(
 /// `NotSignedIn`, or if the store cannot be read.
 pub async fn by_bearer(
     console: &Console,
-    headers: &HeaderMap,
+    token: Option<&str>,
     source: Source,
 ) -> Result<Operator, HttpError> {
-    let token = bearer_token(headers).map(str::trim);
+    let token = token.map(str::trim);
     let Some(id) = token.and_then(|token| token.strip_prefix(PREFIX)?.parse().ok()) else {
         return Err(not_signed_in());
     };

@@ -55,8 +55,9 @@ impl<'a> Cookie<'a> {
 
 /// The value of a cookie; `None` if there are two.
 pub fn value(headers: &HeaderMap, name: &str) -> Option<String> {
-    let all = headers.get_all(header::COOKIE).iter();
-    let mut values = all
+    let mut values = headers
+        .get_all(header::COOKIE)
+        .iter()
         .filter_map(|line| line.to_str().ok())
         .flat_map(|line| line.split(';'))
         .filter_map(|pair| pair.trim().split_once('='))

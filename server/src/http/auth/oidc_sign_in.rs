@@ -1,36 +1,46 @@
 //! Signing in at an OpenID provider, from the browser's view: the redirect there, the redirect
-//! back, and the back-channel logout. Works without scripts.
+//! back, step-up proofs by a fresh sign-in, and the back-channel logout. Works without scripts.
 //!
 //! Every response to a browser is a redirect, which contains errors as codes, never as text. Codes,
 //! tokens and states are not logged.
 
+use std::time::Instant;
+
 use axum::{
     Form,
     extract::{
-        Extension, Query, State,
+        Extension, Path, Query, State,
         rejection::{FormRejection, QueryRejection},
     },
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use quorate_app::session::Visitor;
-use quorate_model::{AuthMethod, Source};
+use quorate_control::{
+    Operator,
+    step_up::{FreshSignIn, Method},
+};
+use quorate_model::{AuthMethod, Source, audit::AuditAction};
 use serde::Deserialize;
+use serde_json::Value;
 use tower_sessions::{Session, cookie::SameSite};
 
 use crate::{
     http::{
         auth::{
-            cookies::{self, Cookie},
+            authentication::SignedIn,
+            cookies,
+            cookies::Cookie,
             sessions,
-            step_up::fresh_sign_in::{self, ProviderReturn},
+            step_up::{back_to_challenge, continue_action, rotate_session},
         },
         guards::problems::HttpError,
         redirects::{back_with_error, error_code, local_path, see_other, sign_out_page},
         state::Console,
     },
     identity::{
-        Attempt, CallbackQuery, Oidc, OidcError, ProviderUser, SignInRedirect, cookie_suffix,
+        CallbackQuery, Completed, Oidc, OidcError, ProviderUser, SignInAttempt, SignInRedirect,
+        cookie_suffix,
     },
 };
 
@@ -93,7 +103,7 @@ pub async fn callback(
                         began: attempt.began,
                     };
                     let operator = visitor.as_ref();
-                    fresh_sign_in::complete(&console, operator, id, completed, &request).await?
+                    complete_step_up(&console, operator, id, completed, &request).await?
                 }
                 (Ok(completed), None) => {
                     let person = completed.person;
@@ -109,18 +119,6 @@ pub async fn callback(
     Ok(response)
 }
 
-/// Redirects to the provider for a fresh sign-in, which answers the step-up challenge `ask`.
-pub async fn begin_fresh(
-    console: &Console,
-    oidc: &Oidc,
-    ask: &str,
-    acr_values: &[String],
-) -> Result<Response, OidcError> {
-    let redirect = address(console, CALLBACK);
-    let started = oidc.begin_fresh(&redirect, ask, acr_values).await?;
-    Ok(redirect_to_provider(console, &started))
-}
-
 /// Ends the sessions of a user who signed out at the provider. The provider itself sends this
 /// request, without a cookie; only its signed token counts.
 pub async fn back_channel_logout(
@@ -130,7 +128,7 @@ pub async fn back_channel_logout(
 ) -> Result<StatusCode, HttpError> {
     let oidc = require_oidc_mode(&console)?;
     let Ok(Form(form)) = form else {
-        return Err(not_believed(StatusCode::BAD_REQUEST));
+        return Err(logout_rejected(StatusCode::BAD_REQUEST));
     };
     let logout_token = match oidc
         .verify_logout_token(&form.logout_token, console.unix_time())
@@ -142,13 +140,13 @@ pub async fn back_channel_logout(
             console
                 .control
                 .sign_in
-                .record_provider_failure("sign_out", &why, &source)
+                .record_provider_failure(AuditAction::SignOut, &why, &source)
                 .await;
             tracing::warn!(
                 request_id = source.request_id,
                 "rejected a back-channel logout: {why}"
             );
-            return Err(not_believed(match error.code() {
+            return Err(logout_rejected(match error.code() {
                 "sign-on-unreachable" => StatusCode::SERVICE_UNAVAILABLE,
                 _ => StatusCode::BAD_REQUEST,
             }));
@@ -195,7 +193,7 @@ async fn complete_sign_in(
     oidc: &Oidc,
     session: &Session,
     person: ProviderUser,
-    attempt: &Attempt,
+    attempt: &SignInAttempt,
     source: &Source,
 ) -> Result<Response, HttpError> {
     let next = attempt.next.as_str();
@@ -230,18 +228,13 @@ async fn complete_sign_in(
 }
 
 /// Records a failed sign-in and shows it on the sign-in page, which then continues to `next`.
-pub async fn refused(
-    console: &Console,
-    error: &OidcError,
-    next: &str,
-    source: &Source,
-) -> Response {
+async fn refused(console: &Console, error: &OidcError, next: &str, source: &Source) -> Response {
     let why = error.to_string();
     tracing::warn!(request_id = source.request_id, "sign-in failed: {why}");
     console
         .control
         .sign_in
-        .record_provider_failure("sign_in", &why, source)
+        .record_provider_failure(AuditAction::SignIn, &why, source)
         .await;
     back_with_error(console, "/sign-in", error.code(), next)
 }
@@ -271,7 +264,7 @@ fn address(console: &Console, path: &str) -> String {
     format!("{}{}", console.origin, console.path(path))
 }
 
-pub fn require_oidc_mode(console: &Console) -> Result<&Oidc, HttpError> {
+fn require_oidc_mode(console: &Console) -> Result<&Oidc, HttpError> {
     console.identity.oidc().ok_or_else(|| {
         HttpError::new(
             StatusCode::NOT_FOUND,
@@ -282,11 +275,142 @@ pub fn require_oidc_mode(console: &Console) -> Result<&Oidc, HttpError> {
     })
 }
 
-fn not_believed(status: StatusCode) -> HttpError {
+fn logout_rejected(status: StatusCode) -> HttpError {
     HttpError::new(
         status,
         "sign-out-refused",
         "The sign-out request was rejected.",
         "Quorate's audit log has the reason.",
     )
+}
+
+/// Redirects to the provider for a fresh sign-in, which answers the step-up challenge `id`.
+pub async fn begin_step_up(
+    State(console): State<Console>,
+    SignedIn(operator): SignedIn,
+    Path(id): Path<String>,
+) -> Result<Response, HttpError> {
+    let step_up = &console.control.step_up;
+    if step_up.open(&operator, &id).await.is_err() {
+        return Ok(back_to_challenge(&console, &id, "over"));
+    }
+    let oidc = require_oidc_mode(&console)?;
+    let redirect = address(&console, CALLBACK);
+    match oidc
+        .begin_fresh(&redirect, &id, &step_up.acr_values())
+        .await
+    {
+        Ok(started) => Ok(redirect_to_provider(&console, &started)),
+        Err(error) => {
+            let why = error.to_string();
+            Ok(step_up_failed(&console, &operator, &id, error.code(), &why).await)
+        }
+    }
+}
+
+/// The request of a browser that returns from the provider.
+struct ProviderReturn<'a> {
+    session: &'a Session,
+    source: &'a Source,
+    headers: &'a HeaderMap,
+    /// When the browser was redirected to the provider.
+    began: Instant,
+}
+
+/// Answers the challenge `id` with the result of the sign-in.
+async fn complete_step_up(
+    console: &Console,
+    operator: Option<&Operator>,
+    id: &str,
+    completed: Result<Completed, OidcError>,
+    request: &ProviderReturn<'_>,
+) -> Result<Response, HttpError> {
+    let Some(operator) = operator else {
+        let error = OidcError::UnknownState;
+        return Ok(refused(console, &error, "", request.source).await);
+    };
+    let completed = match completed {
+        Ok(completed) if completed.person.actor().key() != operator.key() => {
+            let why = "another user signed in";
+            return Ok(step_up_failed(console, operator, id, "sign-in-failed", why).await);
+        }
+        Ok(completed) => completed,
+        Err(error) => {
+            let why = error.to_string();
+            return Ok(step_up_failed(console, operator, id, error.code(), &why).await);
+        }
+    };
+    let claims = FreshSignIn {
+        auth_time: completed.auth_time,
+        acr: completed.acr,
+        asked_at: console
+            .unix_time()
+            .saturating_sub(request.began.elapsed().as_secs()),
+        leeway: completed.leeway,
+    };
+    let step_up = &console.control.step_up;
+    let verified = match step_up.by_sign_in(operator, id, claims).await {
+        Ok(verified) => verified,
+        Err(error) => return Ok(back_to_challenge(console, id, &error_code(&error))),
+    };
+    match refresh_session(console, operator, completed.person, request).await? {
+        Some(operator) => continue_action(console, &operator, verified, request.headers).await,
+        None => {
+            let source = &operator.source;
+            Ok(refused(console, &OidcError::SignedOut, "", source).await)
+        }
+    }
+}
+
+/// Records why the sign-in proves nothing, and shows the page of the challenge again.
+async fn step_up_failed(
+    console: &Console,
+    operator: &Operator,
+    id: &str,
+    code: &str,
+    why: &str,
+) -> Response {
+    let step_up = &console.control.step_up;
+    step_up.failed(operator, id, Method::SignIn, why).await;
+    back_to_challenge(console, id, code)
+}
+
+/// Updates the session from the fresh sign-in: with its new id at the provider, which a sign-out
+/// refers to, and with the current groups. `None` if the user has signed out there in the meantime: then
+/// the session has ended.
+async fn refresh_session(
+    console: &Console,
+    operator: &Operator,
+    person: ProviderUser,
+    request: &ProviderReturn<'_>,
+) -> Result<Option<Operator>, HttpError> {
+    let session = request.session;
+    let access = &console.control.access;
+    let oidc = require_oidc_mode(console)?;
+    let before = session.get::<ProviderUser>(sessions::SIGNED_ON).await?;
+    let before = before.ok_or_else(HttpError::not_signed_in)?;
+    let person = ProviderUser {
+        // A fresh sign-in proves the user's presence, but does not extend the session.
+        until: person.until.min(before.until),
+        sid: person.sid.or(before.sid),
+        ..person
+    };
+    let source = operator.source.clone();
+    let now = access.external_operator(person.actor(), &person.groups, source, None);
+    access.save_groups(&now, &person.groups).await;
+    let claims = serde_json::to_value(&person).map_err(|_| HttpError::internal())?;
+    let roles = Value::String(sessions::roles(&now.grants));
+    let more = vec![(sessions::SIGNED_ON, claims), (sessions::ROLES, roles)];
+    let renewed = rotate_session(console, session, operator, more).await?;
+    // Saved before the check, so that a concurrent sign-out is noticed by either this code or the
+    // sign-out.
+    if oidc.has_signed_out(&person, request.began) {
+        session.flush().await?;
+        return Ok(None);
+    }
+    Ok(Some(Operator {
+        actor: now.actor,
+        grants: now.grants,
+        ..renewed
+    }))
 }

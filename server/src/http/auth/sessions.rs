@@ -148,16 +148,6 @@ pub fn layer(
         .with_expiry(Expiry::OnInactivity(life))
 }
 
-/// Browsers separate cookies by host, not by port: this name avoids overwriting another session on
-/// this machine.
-pub const BREAK_GLASS_COOKIE: &str = "quorate-break-glass";
-
-/// The `__Host-` prefix binds the cookie to this host, and requires https.
-#[must_use]
-pub const fn cookie_name(secure: bool) -> &'static str {
-    if secure { "__Host-quorate" } else { "quorate" }
-}
-
 #[derive(Clone)]
 pub struct Store(Control);
 
@@ -170,13 +160,15 @@ impl std::fmt::Debug for Store {
 #[async_trait]
 impl SessionStore for Store {
     async fn create(&self, record: &mut Record) -> session_store::Result<()> {
-        let (hash, stored) = (hash(record.id), to_stored(record));
+        let hash = hash(record.id);
+        let stored = to_stored(record);
         let inserted = self.0.sessions.insert(&hash, stored).await;
         inserted.map_err(failed)
     }
 
     async fn save(&self, record: &Record) -> session_store::Result<()> {
-        let (hash, stored) = (hash(record.id), to_stored(record));
+        let hash = hash(record.id);
+        let stored = to_stored(record);
         let updated = self.0.sessions.update(&hash, stored).await;
         if updated.map_err(failed)? {
             Ok(())

@@ -15,10 +15,7 @@ use tower_sessions::{Session, cookie::SameSite};
 
 use crate::{
     http::{
-        auth::{
-            cookies::{self, Cookie},
-            oidc_sign_in, session_rotation, sessions,
-        },
+        auth::{authentication, cookies, cookies::Cookie, oidc_sign_in, sessions},
         guards::problems::HttpError,
         redirects::{
             action_failed, back_with_error, error_code, local_path, see_other, sign_out_page,
@@ -35,7 +32,7 @@ const BROWSER_MAX_AGE: u64 = 365 * 24 * 60 * 60;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Credentials {
+pub struct SignInForm {
     name: String,
     password: String,
     #[serde(default)]
@@ -44,7 +41,7 @@ pub struct Credentials {
 
 /// Where a one-time link leads.
 #[derive(Deserialize)]
-pub struct Target {
+pub struct LinkQuery {
     next: Option<String>,
 }
 
@@ -53,7 +50,7 @@ pub async fn by_password(
     session: Session,
     Extension(source): Extension<Source>,
     headers: HeaderMap,
-    form: Result<Form<Credentials>, FormRejection>,
+    form: Result<Form<SignInForm>, FormRejection>,
 ) -> Result<Response, HttpError> {
     require_local_mode(&console)?;
     let Ok(Form(form)) = form else {
@@ -136,7 +133,7 @@ pub async fn by_link(
     session: Session,
     Extension(source): Extension<Source>,
     Path(secret): Path<String>,
-    Query(target): Query<Target>,
+    Query(target): Query<LinkQuery>,
 ) -> Result<Response, HttpError> {
     require_local_mode(&console)?;
     let sign_in = &console.control.sign_in;
@@ -171,8 +168,7 @@ pub async fn out(
             .sessions
             .sign_out(&sessions::hash(id))
             .await?
-        && let Some(answer) =
-            session_rotation::repeat_request(&console, Some(&session), &uri).await?
+        && let Some(answer) = authentication::repeat_request(&console, Some(&session), &uri).await?
     {
         // The session got a new id during this request, and the one with the new id has to end.
         return Ok(answer);

@@ -3,7 +3,6 @@
 //!
 //! With every proof the session gets a new id, which makes a stolen old id useless.
 
-pub mod fresh_sign_in;
 pub mod passkeys;
 
 use axum::{
@@ -17,7 +16,7 @@ use quorate_app::{
     base::segment,
     pages::{
         one_time_link,
-        step_up::{self as pages, Question},
+        step_up::{self as pages, StepUpPrompt},
     },
 };
 use quorate_control::{
@@ -30,7 +29,7 @@ use serde_json::Value;
 use tower_sessions::Session;
 
 use crate::http::{
-    auth::{sessions, signed_in::SignedIn},
+    auth::{authentication::SignedIn, sessions},
     forms::erasure,
     guards::problems::HttpError,
     redirects::{back_with_error, error_code, see_other},
@@ -57,7 +56,7 @@ pub async fn page(
     let step_up = &console.control.step_up;
     let challenge = step_up.passkey_challenge(&operator, &id).await?;
     let provider = console.identity.oidc().map_or("", |oidc| oidc.name());
-    let question = Question {
+    let question = StepUpPrompt {
         id: &id,
         asked: &asked,
         challenge: challenge.as_ref(),
@@ -107,7 +106,7 @@ pub async fn answer(
 }
 
 /// Redirects to the page of the challenge, which shows the error.
-fn back_to_challenge(console: &Console, id: &str, code: &str) -> Response {
+pub(super) fn back_to_challenge(console: &Console, id: &str, code: &str) -> Response {
     back_with_error(console, &format!("/step-up/{}", segment(id)), code, "")
 }
 
@@ -139,7 +138,7 @@ async fn verify(
 }
 
 /// Performs the requested action with the proof, under the new session id.
-async fn continue_action(
+pub(super) async fn continue_action(
     console: &Console,
     operator: &Operator,
     verified: PassedChallenge,
@@ -212,7 +211,8 @@ async fn perform(
             return Ok(Done::Link { account, secret });
         }
         ProtectedAction::Download { snapshot, .. } => {
-            let (id, proof) = (segment(snapshot), segment(proof.reveal()));
+            let id = segment(snapshot);
+            let proof = segment(proof.reveal());
             return Ok(Done::Download(format!(
                 "/snapshots/{id}/content?proof={proof}"
             )));
@@ -264,7 +264,7 @@ async fn perform(
 }
 
 /// Gives the session a new id, which the proof is bound to.
-async fn rotate_session(
+pub(super) async fn rotate_session(
     console: &Console,
     session: &Session,
     operator: &Operator,

@@ -12,7 +12,7 @@ use quorate_control::{ControlError, Doubt};
 use serde::Deserialize;
 
 use crate::http::{
-    auth::signed_in::SignedIn,
+    auth::authentication::SignedIn,
     guards::problems::HttpError,
     redirects::{action_failed, back_with_error, see_other},
     state::Console,

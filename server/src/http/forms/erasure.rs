@@ -12,7 +12,7 @@ use quorate_control::{ControlError, Erasure, ErasurePreview, Operator};
 use serde::Deserialize;
 
 use crate::http::{
-    auth::signed_in::SignedIn,
+    auth::authentication::SignedIn,
     guards::problems::HttpError,
     redirects::{action_failed, back_with_error, see_other},
     state::Console,
@@ -30,7 +30,8 @@ pub async fn page(
     let administration = &console.control.audit_administration;
     let holds = administration.holds(&operator).await?;
     let frame = frame(&console, &headers);
-    let (done, problem) = (result.done.as_deref(), result.problem.as_deref());
+    let done = result.done.as_deref();
+    let problem = result.problem.as_deref();
     let page = pages::form(&frame, &holds, done, problem);
     Ok(html(StatusCode::OK, &frame, page))
 }
@@ -56,11 +57,12 @@ enum By {
 
 impl ErasureForm {
     /// The subject or the name: one of them is set.
-    fn whom(&self) -> (Option<&str>, Option<&str>) {
-        match self.by {
-            By::Subject => (Some(&self.whom), None),
-            By::Name => (None, Some(&self.whom)),
-        }
+    fn subject(&self) -> Option<&str> {
+        matches!(self.by, By::Subject).then_some(self.whom.as_str())
+    }
+
+    fn name(&self) -> Option<&str> {
+        matches!(self.by, By::Name).then_some(self.whom.as_str())
     }
 }
 
@@ -92,7 +94,7 @@ async fn preview(
 ) -> Result<Response, ControlError> {
     let administration = &console.control.audit_administration;
     let found = administration
-        .preview_erasure(operator, form.whom())
+        .preview_erasure(operator, form.subject(), form.name())
         .await?;
     // Reports a missing reason now, not only after the confirmation.
     if !ErasurePreview::is_reason(&form.reason) {
@@ -118,7 +120,7 @@ async fn erase(
     form: &ErasureForm,
 ) -> Result<Response, ControlError> {
     let administration = &console.control.audit_administration;
-    let erased = administration.erase(operator, form.whom(), &form.reason);
+    let erased = administration.erase(operator, form.subject(), form.name(), &form.reason);
     Ok(see_other(console, &done(erased.await?)))
 }
 

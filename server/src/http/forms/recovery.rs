@@ -21,7 +21,7 @@ use quorate_control::{ControlError, Operator};
 use quorate_model::{Plan, PlanRequest};
 
 use crate::http::{
-    auth::signed_in::SignedIn,
+    auth::authentication::SignedIn,
     redirects::{action_failed, see_other},
     state::Console,
     static_pages::{failure, frame, html, problem_of},
@@ -94,7 +94,8 @@ async fn gather(
     cluster: &str,
     query: RecoveryQuery,
 ) -> Result<RecoveryPage, ControlError> {
-    let (plans, group) = (&console.control.plans, query.group());
+    let plans = &console.control.plans;
+    let group = query.group();
     let options = plans
         .recovery_options(operator, cluster, group.as_deref())
         .await?;
@@ -111,8 +112,10 @@ async fn gather(
         None
     };
     let view = console.control.monitor.view_now(operator, cluster)?;
-    let open = plans.open(operator).into_iter();
-    let mut open = open.filter(|it| it.state != quorate_model::PlanState::Proposed);
+    let mut open = plans
+        .open(operator)
+        .into_iter()
+        .filter(|plan| plan.state != quorate_model::PlanState::Proposed);
     Ok(RecoveryPage {
         cluster: cluster.to_owned(),
         query,
@@ -167,7 +170,7 @@ async fn store(
 ) -> Result<(), ControlError> {
     let plans = &console.control.plans;
     let recovery = plans.get(operator, plan).await?.recovery;
-    let snapshot = recovery.map(|it| it.source).unwrap_or_default();
+    let snapshot = recovery.map(|recovery| recovery.source).unwrap_or_default();
     let Ok(Some(file)) = form.next_field().await else {
         let (what, hint) = words::NO_FILE;
         return Err(ControlError::Invalid {

@@ -11,7 +11,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_app::session::Visitor;
-use quorate_model::Source;
+use quorate_model::{Source, audit::AuditAction};
 
 use super::{
     oversize::is_upload,
@@ -23,7 +23,7 @@ use crate::http::{auth::break_glass, state::Console};
 
 /// The site that a request comes from, according to its headers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Origin {
+enum RequestSite {
     SameSite,
     OtherSite,
     /// Typed, or opened from a bookmark.
@@ -44,9 +44,9 @@ pub async fn refuse(State(console): State<Console>, request: Request, next: Next
     let from = origin(request.headers(), &own);
     let path = request.uri().path();
     let allowed = match *request.method() {
-        Method::GET | Method::HEAD if is_ambient(path) => from != Origin::OtherSite,
+        Method::GET | Method::HEAD if is_ambient(path) => from != RequestSite::OtherSite,
         Method::GET | Method::HEAD | Method::OPTIONS => true,
-        _ => from == Origin::SameSite,
+        _ => from == RequestSite::SameSite,
     };
     if !allowed {
         let source = request.extensions().get::<Source>().cloned();
@@ -57,7 +57,7 @@ pub async fn refuse(State(console): State<Console>, request: Request, next: Next
         let text = format!("{} {path} from another site", request.method());
         // Anonymous callers must not be able to fill the audit log.
         if matches!(request.extensions().get(), Some(Visitor(Some(_)))) {
-            refusals::record(&console.control, "cross_site", &text, &source).await;
+            refusals::record(&console.control, AuditAction::CrossSite, &text, &source).await;
         }
         return refused();
     }
@@ -76,19 +76,19 @@ fn is_ambient(path: &str) -> bool {
     path == "/events" || provider || path.starts_with("/snapshots/") || proof
 }
 
-fn origin(headers: &HeaderMap, own: &str) -> Origin {
+fn origin(headers: &HeaderMap, own: &str) -> RequestSite {
     if let Some(site) = headers.get("sec-fetch-site") {
         return match site.as_bytes() {
-            b"same-origin" => Origin::SameSite,
-            b"none" => Origin::UserInitiated,
-            _ => Origin::OtherSite,
+            b"same-origin" => RequestSite::SameSite,
+            b"none" => RequestSite::UserInitiated,
+            _ => RequestSite::OtherSite,
         };
     }
     let mut origins = headers.get_all(header::ORIGIN).iter();
     match (origins.next(), origins.next()) {
-        (None, _) => Origin::Unknown,
-        (Some(origin), None) if origin.as_bytes() == own.as_bytes() => Origin::SameSite,
-        _ => Origin::OtherSite,
+        (None, _) => RequestSite::Unknown,
+        (Some(origin), None) if origin.as_bytes() == own.as_bytes() => RequestSite::SameSite,
+        _ => RequestSite::OtherSite,
     }
 }
 
@@ -138,7 +138,7 @@ mod tests {
 
     const OWN: &str = "https://raft.example";
 
-    fn from(pairs: &[(&'static str, &'static str)]) -> Origin {
+    fn from(pairs: &[(&'static str, &'static str)]) -> RequestSite {
         let mut headers = HeaderMap::new();
         for (name, value) in pairs {
             headers.append(*name, value.parse().unwrap_or_else(|_| unreachable!()));
@@ -148,28 +148,41 @@ mod tests {
 
     #[test]
     fn fetch_metadata_overrides_origin_header() {
-        assert_eq!(from(&[("sec-fetch-site", "same-origin")]), Origin::SameSite);
-        assert_eq!(from(&[("sec-fetch-site", "none")]), Origin::UserInitiated);
+        assert_eq!(
+            from(&[("sec-fetch-site", "same-origin")]),
+            RequestSite::SameSite
+        );
+        assert_eq!(
+            from(&[("sec-fetch-site", "none")]),
+            RequestSite::UserInitiated
+        );
         for site in ["same-site", "cross-site", "anything"] {
             assert_eq!(
                 from(&[("sec-fetch-site", site), ("origin", OWN)]),
-                Origin::OtherSite
+                RequestSite::OtherSite
             );
         }
     }
 
     #[test]
     fn origin_header_must_match_configured_url() {
-        assert_eq!(from(&[("origin", OWN)]), Origin::SameSite);
+        assert_eq!(from(&[("origin", OWN)]), RequestSite::SameSite);
         for origin in [
             "http://raft.example",
             "https://raft.example:8443",
             "https://raft.example.evil",
             "null",
         ] {
-            assert_eq!(from(&[("origin", origin)]), Origin::OtherSite, "{origin}");
+            assert_eq!(
+                from(&[("origin", origin)]),
+                RequestSite::OtherSite,
+                "{origin}"
+            );
         }
-        assert_eq!(from(&[("origin", OWN), ("origin", OWN)]), Origin::OtherSite);
-        assert_eq!(from(&[("host", "raft.example")]), Origin::Unknown);
+        assert_eq!(
+            from(&[("origin", OWN), ("origin", OWN)]),
+            RequestSite::OtherSite
+        );
+        assert_eq!(from(&[("host", "raft.example")]), RequestSite::Unknown);
     }
 }

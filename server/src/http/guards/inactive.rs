@@ -36,10 +36,8 @@ pub async fn refuse(State(console): State<Console>, request: Request, next: Next
 
 /// The response of a standby to every request.
 pub async fn standby(request: Request) -> Response {
-    let (title, hint) = (
-        "This instance of Quorate is a standby.",
-        "Nothing was done. Send requests to the instance whose /readyz responds with 200. If there is none, try again in a few seconds: Quorate's log shows what it waits for.",
-    );
+    let title = "This instance of Quorate is a standby.";
+    let hint = "Nothing was done. Send requests to the instance whose /readyz responds with 200. If there is none, try again in a few seconds: Quorate's log shows what it waits for.";
     let status = StatusCode::SERVICE_UNAVAILABLE;
     if wants_page(&request) {
         try_again((status, format!("{title}\n\n{hint}\n")))
@@ -50,9 +48,9 @@ pub async fn standby(request: Request) -> Response {
 
 fn wants_page(request: &Request) -> bool {
     let accepted = request.headers().get(header::ACCEPT);
-    let accepted = accepted.and_then(|it| it.to_str().ok());
+    let accepted = accepted.and_then(|value| value.to_str().ok());
     !request.uri().path().starts_with("/api/")
-        && accepted.is_some_and(|it| it.contains("text/html"))
+        && accepted.is_some_and(|types| types.contains("text/html"))
 }
 
 fn try_again(response: impl IntoResponse) -> Response {

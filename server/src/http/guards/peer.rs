@@ -5,7 +5,7 @@ use std::{io, net::IpAddr};
 use axum::serve::Listener;
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 
-use crate::identity::PeerCredentials;
+use crate::identity::{PeerCredentials, network};
 
 /// The other end of a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,15 +29,6 @@ impl Peer {
     #[must_use]
     pub fn network(&self) -> String {
         network(&self.address)
-    }
-}
-
-/// The address itself, or the /64 network of an IPv6 address: its owner usually has all of them.
-#[must_use]
-pub fn network(address: &str) -> String {
-    match address.parse::<std::net::Ipv6Addr>() {
-        Ok(address) => format!("{:x}/64", u128::from(address) >> 64),
-        Err(_) => address.to_owned(),
     }
 }
 

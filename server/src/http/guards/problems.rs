@@ -8,9 +8,9 @@ use axum::{
     middleware::Next,
     response::{IntoResponse, Response},
 };
+use quorate_api::ProblemDocument;
 use quorate_control::ControlError;
 use quorate_model::{Problem, Source};
-use serde::Serialize;
 
 /// A problem as a response. [`shape`] writes its body once the request id is known.
 #[derive(Clone, Debug)]
@@ -90,35 +90,24 @@ pub async fn shape(request: Request, next: Next) -> Response {
     let is_api = request.uri().path().starts_with("/api/");
     let mut response = next.run(request).await;
     let failed = response.status().is_client_error() || response.status().is_server_error();
-    let fault = match response.extensions_mut().remove::<HttpError>() {
-        Some(fault) => fault,
+    let error = match response.extensions_mut().remove::<HttpError>() {
+        Some(error) => error,
         None if is_api && failed && !content_type(response.headers()).contains("json") => {
             of_status(response.status())
         }
         None => return response,
     };
-    let mut problem = fault.0;
+    let mut problem = error.0;
     problem.request_id = request_id.unwrap_or_default();
     write(response, &problem)
-}
-
-#[derive(Serialize)]
-struct Document<'a> {
-    r#type: &'static str,
-    #[serde(flatten)]
-    problem: &'a Problem,
 }
 
 /// Keeps the status and headers (`Retry-After`, `Allow`) of `response`.
 fn write(response: Response, problem: &Problem) -> Response {
     let (mut parts, _) = response.into_parts();
-    let document = Json(Document {
-        r#type: "about:blank",
-        problem,
-    })
-    .into_response();
+    let document = Json(ProblemDocument::new(problem)).into_response();
     parts.headers.remove(header::CONTENT_LENGTH);
-    let problem_json = HeaderValue::from_static("application/problem+json");
+    let problem_json = HeaderValue::from_static(ProblemDocument::MEDIA_TYPE);
     parts.headers.insert(header::CONTENT_TYPE, problem_json);
     if parts.status == StatusCode::UNAUTHORIZED {
         let challenge = HeaderValue::from_static("Bearer realm=\"quorate\"");

@@ -11,7 +11,7 @@ use anyhow::{Context as _, bail};
 use axum::serve::Listener;
 use quorate_control::Control;
 use quorate_limits::CONNECTIONS;
-use quorate_model::Source;
+use quorate_model::{Source, audit::AuditAction};
 use serde::Deserialize;
 use tokio::net::{UnixListener, UnixStream};
 use tokio_util::sync::CancellationToken;
@@ -179,6 +179,6 @@ fn refuse(control: &Control, user: Option<u32>) {
             peer: Some(format!("unix:{user}")),
             ..Source::default()
         };
-        refusals::record(&control, "break_glass_refused", &text, &source).await;
+        refusals::record(&control, AuditAction::BreakGlassRefused, &text, &source).await;
     });
 }

@@ -1,6 +1,11 @@
 //! Serves HTTP on accepted connections, each for as long as the client sends requests.
 
-use std::{convert::Infallible, pin::pin, time::Duration};
+use std::{
+    convert::Infallible,
+    pin::{Pin, pin},
+    task::{Context, Poll},
+    time::Duration,
+};
 
 use axum::{
     body::Body,
@@ -8,7 +13,8 @@ use axum::{
     response::Response,
     serve::Listener,
 };
-use hyper::body::Incoming;
+use bytes::Bytes;
+use hyper::body::{Body as HttpBody, Frame, Incoming, SizeHint};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto::Builder,
@@ -19,10 +25,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tower::{Service, ServiceExt as _};
 
-use super::{
-    open_connections::{OpenConnections, Usage},
-    response_body::ResponseBody,
-};
+use super::open_connections::{OpenConnections, OpenRequest, Usage};
 use crate::http::guards::peer::Peer;
 
 /// How long open responses may take after Quorate was stopped.
@@ -81,7 +84,9 @@ pub(super) async fn serve<L, G, F, I, S>(
         let Some(admitted) = connections.admit(&peer) else {
             continue;
         };
-        let (accepted, service, closing) = (handshake(io, peer), service.clone(), closing.clone());
+        let accepted = handshake(io, peer);
+        let service = service.clone();
+        let closing = closing.clone();
         tasks.spawn(async move {
             let usage = admitted.usage.clone();
             let accepted = tokio::select! {
@@ -153,6 +158,41 @@ async fn serve_connection<I, S>(
         () = closing.cancelled() => connection.as_mut().graceful_shutdown(),
     }
     let _ = connection.await;
+}
+
+/// Its request counts as open until the body is sent or dropped.
+struct ResponseBody {
+    body: Body,
+    _open_request: OpenRequest,
+}
+
+impl ResponseBody {
+    pub const fn new(body: Body, open_request: OpenRequest) -> Self {
+        Self {
+            body,
+            _open_request: open_request,
+        }
+    }
+}
+
+impl HttpBody for ResponseBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
 }
 
 #[cfg(test)]

@@ -24,7 +24,7 @@ use crate::{http::guards::peer::Peer, identity::TrustedProxies};
 /// All connections of one listener. Cheap to clone.
 #[derive(Clone)]
 pub struct OpenConnections {
-    table: Arc<Mutex<Table>>,
+    table: Arc<Mutex<ConnectionTable>>,
     max: usize,
     share: usize,
     /// Connections of trusted proxies serve many users: they have no share and are never replaced.
@@ -32,24 +32,24 @@ pub struct OpenConnections {
 }
 
 #[derive(Default)]
-struct Table {
+struct ConnectionTable {
     next: u64,
     count: usize,
     /// By network; the lower the number, the older the connection.
-    open: HashMap<String, BTreeMap<u64, Entry>>,
+    open: HashMap<String, BTreeMap<u64, ConnectionEntry>>,
 }
 
-struct Entry {
+struct ConnectionEntry {
     usage: Usage,
     is_proxy: bool,
 }
 
 /// What a connection is used for. Also an extension of each request that it carries.
 #[derive(Clone, Default)]
-pub struct Usage(Arc<State>);
+pub struct Usage(Arc<UsageState>);
 
 #[derive(Default)]
-struct State {
+struct UsageState {
     requests: AtomicUsize,
     had_requests: AtomicBool,
     is_signed_in: AtomicBool,
@@ -122,7 +122,7 @@ impl OpenConnections {
         table.next += 1;
         table.count += 1;
         let usage = Usage::default();
-        let entry = Entry {
+        let entry = ConnectionEntry {
             usage: usage.clone(),
             is_proxy,
         };
@@ -138,12 +138,14 @@ impl OpenConnections {
     }
 }
 
-impl Table {
+impl ConnectionTable {
     /// Closes one connection, of `network` if it is set. Returns false if none may be closed.
     fn replace(&mut self, network: Option<&str>) -> bool {
         CONNECTIONS.count_reached();
-        let networks = self.open.iter();
-        let networks = networks.filter(|(name, _)| network.is_none_or(|wanted| wanted == *name));
+        let networks = self
+            .open
+            .iter()
+            .filter(|(name, _)| network.is_none_or(|wanted| wanted == *name));
         let connections = networks.flat_map(|(name, own)| {
             let replaceable = own.iter().filter(|(_, entry)| !entry.is_proxy);
             replaceable.map(move |(number, entry)| {
@@ -161,7 +163,7 @@ impl Table {
         true
     }
 
-    fn remove(&mut self, network: &str, number: u64) -> Option<Entry> {
+    fn remove(&mut self, network: &str, number: u64) -> Option<ConnectionEntry> {
         let own = self.open.get_mut(network)?;
         let entry = own.remove(&number)?;
         if own.is_empty() {

@@ -45,7 +45,7 @@ pub struct TlsFiles {
 
 /// The files' content.
 #[derive(PartialEq, Eq)]
-struct Content {
+struct PemFiles {
     cert: Vec<u8>,
     key: Vec<u8>,
     client_ca: Option<Vec<u8>>,
@@ -54,9 +54,9 @@ struct Content {
 /// The configured files, their last valid content, and the resulting TLS configuration.
 pub struct ReloadingCertificates {
     files: TlsFiles,
-    used: Content,
+    used: PemFiles,
     /// The last invalid content, so that it is logged only once.
-    invalid: Option<Content>,
+    invalid: Option<PemFiles>,
     config: Arc<ServerConfig>,
     checked_at: Instant,
 }
@@ -92,7 +92,7 @@ impl ReloadingCertificates {
         Arc::clone(&self.config)
     }
 
-    fn take(&mut self, found: Content) {
+    fn take(&mut self, found: PemFiles) {
         if found == self.used || self.invalid.as_ref() == Some(&found) {
             return;
         }
@@ -109,13 +109,13 @@ impl ReloadingCertificates {
     }
 }
 
-fn content(files: &TlsFiles) -> Result<Content, String> {
+fn content(files: &TlsFiles) -> Result<PemFiles, String> {
     let read = |key: &str, path: &Path| {
         std::fs::read(path)
             .map_err(|error| format!("{key}: cannot read {}: {error}", path.display()))
     };
     let authority = files.client_ca_file.as_deref();
-    Ok(Content {
+    Ok(PemFiles {
         cert: read("cert_file", &files.cert_file)?,
         key: read("key_file", &files.key_file)?,
         client_ca: authority
@@ -124,7 +124,7 @@ fn content(files: &TlsFiles) -> Result<Content, String> {
     })
 }
 
-fn configured(content: &Content) -> Result<Arc<ServerConfig>, String> {
+fn configured(content: &PemFiles) -> Result<Arc<ServerConfig>, String> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()

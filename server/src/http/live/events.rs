@@ -26,8 +26,8 @@ use crate::{
         guards::problems::HttpError,
         live::{
             live_documents::{self, Reader, Render},
-            merge::Format,
-            stream::{self, CheckAccess, Content, End, Ids},
+            merge::PatchFormat,
+            stream::{self, CheckAccess, End, Ids, StreamContent},
         },
         state::Console,
     },
@@ -53,15 +53,16 @@ pub async fn pages(
     let (Some(operator), Some(Extension(identity))) = (visitor, identity) else {
         return Err(HttpError::not_signed_in());
     };
-    let pages = Page::parse_all(&query.unwrap_or_default()).ok_or_else(unknown_page)?;
-    let mut content = Content {
+    let pages = OpenPage::parse_all(&query.unwrap_or_default()).ok_or_else(unknown_page)?;
+    let mut content = StreamContent {
         documents: Vec::new(),
         ids: Ids::Versions,
         check_access: check_access(&console, &operator, identity),
         viewers: Vec::new(),
         slots: vec![stream::take_slot(&console, &operator)?],
     };
-    let (mut problems, mut failed) = (String::new(), None);
+    let mut problems = String::new();
+    let mut failed = None;
     for (position, page) in pages.iter().enumerate() {
         let added = page.add_to(&mut content, position, &console, &operator);
         if let Err(error) = added.await {
@@ -79,7 +80,7 @@ pub async fn pages(
 
 /// What a tab shows.
 #[derive(Debug, PartialEq, Eq)]
-struct Page {
+struct OpenPage {
     topic: Topic,
     /// The version of the document that the browser has.
     known: Option<u64>,
@@ -89,7 +90,7 @@ struct Page {
     hidden: bool,
 }
 
-impl Page {
+impl OpenPage {
     /// Each `page` in the query begins another one. `None` without a page, or for an unknown one.
     fn parse_all(query: &str) -> Option<Vec<Self>> {
         let pages = query.strip_prefix("page=")?.split("&page=");
@@ -115,7 +116,7 @@ impl Page {
     /// Adds what the page shows to a stream, as the page at `position` in the query.
     async fn add_to(
         &self,
-        content: &mut Content,
+        content: &mut StreamContent,
         position: usize,
         console: &Console,
         operator: &Operator,
@@ -135,7 +136,9 @@ impl Page {
         console: &Console,
         operator: &Operator,
     ) -> Result<Reader, ControlError> {
-        let (shared, reader, topic) = (console.clone(), operator.clone(), self.topic.clone());
+        let shared = console.clone();
+        let reader = operator.clone();
+        let topic = self.topic.clone();
         let subscribe = move || {
             let cluster = match &topic {
                 Topic::Cluster { name } => Some(name.as_str()),
@@ -143,9 +146,9 @@ impl Page {
             };
             shared.control.monitor.ticks(&reader, cluster)
         };
-        let source = live_documents::Source {
+        let source = live_documents::DocumentSource {
             key: self.shared_by(operator),
-            format: Format::Page,
+            format: PatchFormat::Page,
             render: render(console, operator, &self.topic),
             subscribe: Box::new(subscribe),
             pause: match self.topic {
@@ -188,24 +191,28 @@ impl Page {
                 let viewer = cluster.and_then(|name| view(name.as_str(), Attention::Page));
                 viewer.into_iter().collect()
             }
-            (Topic::Fleet, Some(rows)) => {
-                let rows = rows.iter();
-                rows.filter_map(|name| view(name, Attention::Row)).collect()
-            }
-            (Topic::Fleet | Topic::Issues, _) => {
-                let rows = monitor.rows(operator).into_iter();
-                rows.filter_map(|row| view(row.name.as_str(), Attention::Row))
-                    .collect()
-            }
+            (Topic::Fleet, Some(rows)) => rows
+                .iter()
+                .filter_map(|name| view(name, Attention::Row))
+                .collect(),
+            (Topic::Fleet | Topic::Issues, _) => monitor
+                .rows(operator)
+                .into_iter()
+                .filter_map(|row| view(row.name.as_str(), Attention::Row))
+                .collect(),
             (Topic::Changes | Topic::Rail, _) => Vec::new(),
         }
     }
 }
 
 fn render(console: &Console, operator: &Operator, topic: &Topic) -> Render {
-    let (shared, operator, topic) = (console.clone(), operator.clone(), topic.clone());
+    let shared = console.clone();
+    let operator = operator.clone();
+    let topic = topic.clone();
     Box::new(move || {
-        let (console, operator, topic) = (shared.clone(), operator.clone(), topic.clone());
+        let console = shared.clone();
+        let operator = operator.clone();
+        let topic = topic.clone();
         Box::pin(async move {
             let mut state = page_state(&console.control, &operator, &topic).await?;
             let build = &mut state.navigation.build;
@@ -225,13 +232,16 @@ fn render(console: &Console, operator: &Operator, topic: &Topic) -> Render {
 
 /// Checks session, account and roles.
 fn check_access(console: &Console, operator: &Operator, identity: StreamIdentity) -> CheckAccess {
-    let (shared, source) = (console.clone(), operator.source.clone());
+    let shared = console.clone();
+    let source = operator.source.clone();
     let grants = operator.grants.clone();
     // The client then reconnects through the proxy, which may return another identity.
     let ends = Instant::now() + console.streams_renewed;
     Box::new(move || {
-        let (console, identity) = (shared.clone(), identity.clone());
-        let (source, grants) = (source.clone(), grants.clone());
+        let console = shared.clone();
+        let identity = identity.clone();
+        let source = source.clone();
+        let grants = grants.clone();
         Box::pin(async move {
             let operator = current_operator(&console, &identity, source, ends).await?;
             // After a role change, the client reconnects to get a new session id.
@@ -285,10 +295,12 @@ async fn current_operator(
 /// the client has to reconnect with it.
 async fn check_session(console: &Console, hash: &str) -> Result<(), End> {
     let sessions = &console.control.sessions;
-    match sessions.load(hash).await?.is_some() {
-        true => Ok(()),
-        false if sessions.was_rotated(hash) => Err(End::Broken),
-        false => Err(End::SignedOut),
+    if sessions.load(hash).await?.is_some() {
+        Ok(())
+    } else if sessions.was_rotated(hash) {
+        Err(End::Broken)
+    } else {
+        Err(End::SignedOut)
     }
 }
 
@@ -337,14 +349,14 @@ mod tests {
             "page=fleet&known=17&rows=a%20b,c&{}&hidden=1",
             cluster.query()
         );
-        let pages = Page::parse_all(&query).unwrap();
-        let fleet = Page {
+        let pages = OpenPage::parse_all(&query).unwrap();
+        let fleet = OpenPage {
             topic: Topic::Fleet,
             known: Some(17),
             rows: Some(vec!["a b".to_owned(), "c".to_owned()]),
             hidden: false,
         };
-        let cluster = Page {
+        let cluster = OpenPage {
             topic: cluster,
             known: None,
             rows: None,
@@ -352,7 +364,7 @@ mod tests {
         };
         assert_eq!(pages, [fleet, cluster]);
         for unknown in ["", "page=", "page=everything", "name=a&page=cluster"] {
-            assert_eq!(Page::parse_all(unknown), None, "{unknown}");
+            assert_eq!(OpenPage::parse_all(unknown), None, "{unknown}");
         }
     }
 }

@@ -14,7 +14,7 @@ use serde_json::Value;
 use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
 
-use crate::http::live::merge::{self, Format};
+use crate::http::live::merge::{self, PatchFormat};
 
 /// How often a document is rendered without a tick, because ages change by themselves.
 const RENDER_EVERY: Duration = Duration::from_secs(1);
@@ -34,10 +34,10 @@ pub type Render = Box<dyn Fn() -> BoxFuture<'static, Result<Value, ControlError>
 pub type Subscribe = Box<dyn FnOnce() -> Result<watch::Receiver<u64>, ControlError> + Send>;
 
 /// Where a document comes from.
-pub struct Source {
+pub struct DocumentSource {
     /// Equal for all readers who may see the same content.
     pub key: String,
-    pub format: Format,
+    pub format: PatchFormat,
     pub render: Render,
     /// Called after the first rendering.
     pub subscribe: Subscribe,
@@ -47,19 +47,19 @@ pub struct Source {
 
 /// The documents that streams send now.
 pub struct LiveDocuments {
-    open: Mutex<HashMap<String, Arc<Document>>>,
+    open: Mutex<HashMap<String, Arc<LiveDocument>>>,
     closing: CancellationToken,
 }
 
-struct Document {
-    content: Mutex<Content>,
+struct LiveDocument {
+    content: Mutex<VersionedContent>,
     /// The version of the content; `None` once it is no longer rendered.
     version: watch::Sender<Option<u64>>,
 }
 
-struct Content {
+struct VersionedContent {
     value: Value,
-    format: Format,
+    format: PatchFormat,
     version: u64,
     changed_at: Instant,
     /// The last one leads to `version`.
@@ -76,7 +76,7 @@ pub struct Update {
 
 /// A client's position in a document.
 pub struct Reader {
-    document: Arc<Document>,
+    document: Arc<LiveDocument>,
     version: watch::Receiver<Option<u64>>,
     /// The version that the client has.
     known: Option<u64>,
@@ -98,10 +98,10 @@ impl LiveDocuments {
     /// If it cannot be rendered.
     pub async fn read(
         self: &Arc<Self>,
-        source: Source,
+        source: DocumentSource,
         known: Option<u64>,
     ) -> Result<Reader, ControlError> {
-        let reader = self.open.lock().get(&source.key).map(Document::reader);
+        let reader = self.open.lock().get(&source.key).map(LiveDocument::reader);
         let mut reader = match reader {
             Some(reader) => reader,
             None => {
@@ -114,14 +114,18 @@ impl LiveDocuments {
                     ticks,
                     pause: source.pause,
                 };
-                self.open(source.key, Document::new(value, source.format), renderer)
+                self.open(
+                    source.key,
+                    LiveDocument::new(value, source.format),
+                    renderer,
+                )
             }
         };
         reader.known = known;
         Ok(reader)
     }
 
-    fn open(self: &Arc<Self>, key: String, document: Document, renderer: Renderer) -> Reader {
+    fn open(self: &Arc<Self>, key: String, document: LiveDocument, renderer: Renderer) -> Reader {
         let mut open = self.open.lock();
         // Another stream may have opened it in the meantime.
         if let Some(document) = open.get(&key) {
@@ -130,7 +134,7 @@ impl LiveDocuments {
         let document = Arc::new(document);
         let reader = document.reader();
         open.insert(key.clone(), Arc::clone(&document));
-        let registration = Registration {
+        let registration = RemovalGuard {
             documents: Arc::clone(self),
             key,
             document,
@@ -153,13 +157,13 @@ struct Renderer {
 }
 
 /// Removes the document when its task ends, for whatever reason.
-struct Registration {
+struct RemovalGuard {
     documents: Arc<LiveDocuments>,
     key: String,
-    document: Arc<Document>,
+    document: Arc<LiveDocument>,
 }
 
-impl Registration {
+impl RemovalGuard {
     /// Renders the document until it fails or nobody reads it any longer.
     async fn keep_current(&self, mut renderer: Renderer) {
         let mut last_read = Instant::now();
@@ -194,12 +198,12 @@ impl Registration {
     }
 }
 
-impl Drop for Registration {
+impl Drop for RemovalGuard {
     fn drop(&mut self) {
         let mut open = self.documents.open.lock();
         if open
             .get(&self.key)
-            .is_some_and(|it| Arc::ptr_eq(it, &self.document))
+            .is_some_and(|document| Arc::ptr_eq(document, &self.document))
         {
             open.remove(&self.key);
         }
@@ -207,12 +211,12 @@ impl Drop for Registration {
     }
 }
 
-impl Document {
-    fn new(value: Value, format: Format) -> Self {
+impl LiveDocument {
+    fn new(value: Value, format: PatchFormat) -> Self {
         // Random, so that the versions of an earlier document are unknown.
         let version = u64::from(rand::random::<u32>());
         Self {
-            content: Mutex::new(Content {
+            content: Mutex::new(VersionedContent {
                 value,
                 format,
                 version,
@@ -237,7 +241,7 @@ impl Document {
         let Some(patch) = merge::patch(&content.value, &value, content.format) else {
             return;
         };
-        if content.format == Format::Rest
+        if content.format == PatchFormat::Rest
             && content.changed_at.elapsed() < AGES_EVERY
             && merge::same_but_ages(&content.value, &value)
         {

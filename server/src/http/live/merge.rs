@@ -14,7 +14,7 @@ const AGES: [&str; 5] = [
 
 /// How differences are found and written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
+pub enum PatchFormat {
     /// For REST: exactly as in RFC 7396.
     Rest,
     /// For Quorate's own pages: an age counts as changed only if its text changes, and the patch of
@@ -26,11 +26,11 @@ pub enum Format {
 ///
 /// A field that became null is removed, which clients treat the same.
 #[must_use]
-pub fn patch(old: &Value, new: &Value, format: Format) -> Option<Value> {
+pub fn patch(old: &Value, new: &Value, format: PatchFormat) -> Option<Value> {
     let patch = match (old, new) {
         (Value::Object(old), Value::Object(new)) => patch_object(old, new, format),
         (Value::Array(old), Value::Array(new))
-            if format == Format::Page && old.len() == new.len() =>
+            if format == PatchFormat::Page && old.len() == new.len() =>
         {
             let elements = old.iter().zip(new).enumerate();
             let patches = elements.filter_map(|(position, (old, new))| {
@@ -46,12 +46,12 @@ pub fn patch(old: &Value, new: &Value, format: Format) -> Option<Value> {
 fn patch_object(
     old: &Map<String, Value>,
     new: &Map<String, Value>,
-    format: Format,
+    format: PatchFormat,
 ) -> Map<String, Value> {
     let mut patch = Map::new();
     for (name, value) in new {
         let before = old.get(name).unwrap_or(&Value::Null);
-        if format == Format::Page && is_age(name) && age_text(before) == age_text(value) {
+        if format == PatchFormat::Page && is_age(name) && age_text(before) == age_text(value) {
             continue;
         }
         if let Some(change) = self::patch(before, value, format) {
@@ -119,7 +119,7 @@ mod tests {
         ];
         for (old, new) in cases {
             let mut document = old.clone();
-            let patch = patch(&old, &new, Format::Rest);
+            let patch = patch(&old, &new, PatchFormat::Rest);
             json_patch::merge(&mut document, &patch.unwrap_or_else(|| json!({})));
             assert_eq!(document, new, "from {old}");
         }
@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn equal_documents_have_no_patch() {
         let document = json!({"a": [1]});
-        for format in [Format::Rest, Format::Page] {
+        for format in [PatchFormat::Rest, PatchFormat::Page] {
             assert_eq!(patch(&document, &document, format), None);
         }
     }
@@ -151,7 +151,7 @@ mod tests {
     fn pages_receive_changed_elements_and_visible_ages() {
         let member = |lag: u64, age: u64| json!({"lag": lag, "age_ms": age});
         let old = json!({"members": [member(0, 400), member(0, 41_200)]});
-        let patch = |new: Value| patch(&old, &json!({"members": new}), Format::Page);
+        let patch = |new: Value| patch(&old, &json!({"members": new}), PatchFormat::Page);
         assert_eq!(patch(json!([member(0, 900), member(0, 41_900)])), None);
         assert_eq!(
             patch(json!([member(7, 900), member(0, 42_000)])),

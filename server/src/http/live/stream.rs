@@ -47,7 +47,7 @@ impl From<ControlError> for End {
 pub type CheckAccess = Box<dyn Fn() -> BoxFuture<'static, Result<(), End>> + Send + Sync>;
 
 /// What a stream sends.
-pub struct Content {
+pub struct StreamContent {
     /// At least one, each with its position in the request.
     pub documents: Vec<(usize, Reader)>,
     pub ids: Ids,
@@ -73,7 +73,7 @@ pub fn take_slot(console: &Console, operator: &Operator) -> Result<Slot, HttpErr
 }
 
 /// A response that streams `content`, after the events in `first`.
-pub fn open(console: &Console, content: Content, first: String) -> Response {
+pub fn open(console: &Console, content: StreamContent, first: String) -> Response {
     let (sender, receiver) = mpsc::channel(AHEAD);
     let console = console.clone();
     tokio::spawn(async move {
@@ -98,7 +98,7 @@ pub fn open(console: &Console, content: Content, first: String) -> Response {
 
 type Sender = mpsc::Sender<Result<Bytes, Infallible>>;
 
-async fn send(console: &Console, mut content: Content, first: String, sender: &Sender) {
+async fn send(console: &Console, mut content: StreamContent, first: String, sender: &Sender) {
     let mut is_open = first.is_empty() || sender.send(Ok(first.into())).await.is_ok();
     let mut pulse = tokio::time::interval(PULSE);
     pulse.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -117,8 +117,10 @@ async fn send(console: &Console, mut content: Content, first: String, sender: &S
         if !updates.is_empty() {
             is_open = sender.send(Ok(updates.into())).await.is_ok();
         }
-        let documents = content.documents.iter_mut();
-        let changes = documents.map(|(_, reader)| Box::pin(reader.changed()));
+        let changes = content
+            .documents
+            .iter_mut()
+            .map(|(_, reader)| Box::pin(reader.changed()));
         let is_current = tokio::select! {
             (is_current, ..) = select_all(changes) => Some(is_current),
             _ = pulse.tick() => None,
@@ -133,7 +135,7 @@ async fn send(console: &Console, mut content: Content, first: String, sender: &S
     }
 }
 
-impl Content {
+impl StreamContent {
     /// The events that the client has not received.
     fn updates(&mut self) -> String {
         let mut events = String::new();

@@ -12,7 +12,7 @@ use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
 
 use super::OidcError;
-use crate::http::guards::peer::network;
+use crate::identity::network;
 
 /// Anonymous callers can start sign-ins; at this limit, the oldest one is dropped.
 const MAX_ATTEMPTS: usize = 16_384;
@@ -34,7 +34,7 @@ pub struct SignInRedirect {
 
 /// The server's part of a sign-in in progress.
 #[derive(Clone)]
-pub struct Attempt {
+pub struct SignInAttempt {
     pub nonce: String,
     pub verifier: String,
     /// The page to open after the sign-in.
@@ -45,7 +45,7 @@ pub struct Attempt {
     pub began: Instant,
 }
 
-impl Attempt {
+impl SignInAttempt {
     /// The PKCE challenge (S256).
     pub fn challenge(&self) -> String {
         URL_SAFE_NO_PAD.encode(Sha256::digest(self.verifier.as_bytes()))
@@ -54,26 +54,26 @@ impl Attempt {
 
 pub struct Attempts {
     life: Duration,
-    table: Mutex<Table>,
+    table: Mutex<AttemptTable>,
 }
 
 #[derive(Default)]
-struct Table {
-    by_state: HashMap<String, Attempt>,
+struct AttemptTable {
+    by_state: HashMap<String, SignInAttempt>,
     /// States by age, with their networks. Completed ones stay in this list until they expire.
-    order: VecDeque<Entry>,
+    order: VecDeque<QueuedAttempt>,
     /// How many entries of `order` each network has.
     shares: HashMap<String, usize>,
 }
 
-struct Entry {
+struct QueuedAttempt {
     at: Instant,
     state: String,
     from: String,
 }
 
-impl Table {
-    fn drop_entry(&mut self, begin: &Entry) {
+impl AttemptTable {
+    fn drop_entry(&mut self, begin: &QueuedAttempt) {
         self.by_state.remove(&begin.state);
         if let Some(share) = self.shares.get_mut(&begin.from) {
             *share -= 1;
@@ -106,9 +106,9 @@ impl Attempts {
         }
     }
 
-    pub fn begin(&self, next: &str) -> (Attempt, SignInRedirect) {
+    pub fn begin(&self, next: &str) -> (SignInAttempt, SignInRedirect) {
         let browser = random_text();
-        let attempt = Attempt {
+        let attempt = SignInAttempt {
             nonce: random_text(),
             verifier: random_text(),
             next: next.to_owned(),
@@ -125,7 +125,7 @@ impl Attempts {
     }
 
     /// `address` is the client that started it.
-    pub fn keep(&self, state: &str, attempt: Attempt, address: &str) {
+    pub fn keep(&self, state: &str, attempt: SignInAttempt, address: &str) {
         let from = network(address);
         let mut table = self.table.lock();
         if table
@@ -136,7 +136,7 @@ impl Attempts {
             table.drop_oldest_of(&from);
         }
         *table.shares.entry(from.clone()).or_default() += 1;
-        table.order.push_back(Entry {
+        table.order.push_back(QueuedAttempt {
             at: attempt.began,
             state: state.to_owned(),
             from,
@@ -152,7 +152,7 @@ impl Attempts {
     }
 
     /// Removes and returns the attempt with this state.
-    pub fn take(&self, state: &str, browser: Option<&str>) -> Result<Attempt, OidcError> {
+    pub fn take(&self, state: &str, browser: Option<&str>) -> Result<SignInAttempt, OidcError> {
         let found = self.table.lock().by_state.remove(state);
         let attempt = found
             .filter(|attempt| attempt.began.elapsed() < self.life)

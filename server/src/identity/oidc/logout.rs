@@ -42,7 +42,8 @@ pub async fn verify(
             .and_then(seconds)
             .ok_or(IdentityError::Incomplete)
     };
-    let (issued, end) = (moment("iat")?, moment("exp")?);
+    let issued = moment("iat")?;
+    let end = moment("exp")?;
     if issued > now.saturating_add(expected.leeway) {
         return Err(IdentityError::NotYet.into());
     }
@@ -56,7 +57,8 @@ pub async fn verify(
         Some(Value::String(text)) if is_valid_name(text) => Ok(Some(text.clone())),
         Some(_) => Err(IdentityError::Malformed),
     };
-    let (subject, sid) = (text("sub")?, text("sid")?);
+    let subject = text("sub")?;
+    let sid = text("sid")?;
     if subject.is_none() && sid.is_none() {
         return Err(IdentityError::Incomplete.into());
     }

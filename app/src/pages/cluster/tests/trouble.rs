@@ -16,10 +16,11 @@ use crate::{
             head::Head, live_cluster::LiveCluster, maintenance::OpenMaintenance, notices::notices,
             topology::Drawing,
         },
-        fleet::row::ClusterRow,
+        fleet::table::ClusterRow,
     },
     reactive::memo,
-    rendered::{self, assert_contains},
+    rendered,
+    rendered::assert_contains,
     sample,
     session::UserSession,
 };
@@ -192,7 +193,8 @@ fn running_change_replaces_its_advice_and_is_named_once() {
 #[test]
 fn head_names_the_role_that_a_viewer_lacks() {
     let mut view = sample::view();
-    view.actions.retain(|it| it.action == Verb::Snapshot);
+    view.actions
+        .retain(|verdict| verdict.action == Verb::Snapshot);
     let head = part(view, AccessRole::Viewer, |cluster| {
         view! { <Head cluster/> }.into_any()
     });

@@ -8,14 +8,14 @@ use axum::{
 };
 use quorate_app::{
     base::segment,
-    pages::access::passkeys::{self as pages, List},
+    pages::access::passkeys::{self as pages, PasskeyList},
 };
 use quorate_control::{ControlError, step_up::Attestation};
 use serde::Deserialize;
 
 use super::bytes;
 use crate::http::{
-    auth::signed_in::SignedIn,
+    auth::authentication::SignedIn,
     guards::problems::HttpError,
     redirects::{action_failed, back_with_error, see_other},
     state::Console,
@@ -31,7 +31,7 @@ pub async fn list(
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
     let passkeys = console.control.step_up.passkeys(&operator).await?;
-    let list = List {
+    let list = PasskeyList {
         passkeys: &passkeys,
         possible: console.control.step_up.passkeys_possible(),
         done: result.done.as_deref(),

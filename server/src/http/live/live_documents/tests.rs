@@ -28,11 +28,12 @@ impl GroupTable {
     }
 
     async fn read(&self, known: Option<u64>) -> Reader {
-        let (rows, renderings) = (Arc::clone(&self.rows), Arc::clone(&self.renderings));
+        let rows = Arc::clone(&self.rows);
+        let renderings = Arc::clone(&self.renderings);
         let ticks = self.ticks.subscribe();
-        let source = Source {
+        let source = DocumentSource {
             key: "fleet".to_owned(),
-            format: Format::Page,
+            format: PatchFormat::Page,
             render: Box::new(move || {
                 renderings.fetch_add(1, Ordering::Relaxed);
                 let document = json!({ "fleet": *rows.lock() });
@@ -104,7 +105,11 @@ async fn reconnected_client_receives_only_what_it_missed() {
     fleet.change(1, "lag", 1).await;
     fleet.change(2, "lag", 2).await;
     let mut again = fleet.read(Some(known)).await;
-    let versions: Vec<u64> = again.updates().iter().map(|it| it.version).collect();
+    let versions: Vec<u64> = again
+        .updates()
+        .iter()
+        .map(|update| update.version)
+        .collect();
     assert_eq!(versions, [known + 1, known + 2]);
     for unknown in [known - 1, known + 9] {
         let updates = fleet.read(Some(unknown)).await.updates();
