@@ -78,7 +78,7 @@ fn table(site: &Path) -> io::Result<String> {
         };
         let _ = writeln!(
             out,
-            "    Asset {{ name: {name:?}, content: super::Content::{content} }},"
+            "    Asset {{ name: {name:?}, content: super::AssetContent::{content} }},"
         );
     }
     out.push_str("];\n");

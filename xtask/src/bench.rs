@@ -10,9 +10,7 @@ use anyhow::{bail, ensure};
 use results::Results;
 
 use crate::{
-    compile, golang, step, system,
-    test::{self, Tier, journeys},
-    toolchain, tools,
+    compile, golang, step, system, test, test::journeys, tiers::Tier, toolchain, tools,
     workspace::Workspace,
 };
 

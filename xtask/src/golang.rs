@@ -4,11 +4,7 @@ use std::{fs, path::PathBuf, process::Command};
 
 use anyhow::ensure;
 
-use crate::{
-    step, system,
-    tools::{self, Source},
-    workspace::Workspace,
-};
+use crate::{install, install::Source, step, system, workspace::Workspace};
 
 /// The Go version that the newest etcd requires.
 const MIN_VERSION: (u32, u32) = (1, 26);
@@ -39,7 +35,7 @@ pub fn ensure(workspace: &Workspace) -> anyhow::Result<()> {
         Some(go) => go,
         None => GO.install(workspace, "go")?,
     };
-    tools::link(workspace, "go", &go)
+    install::link(workspace, "go", &go)
 }
 
 /// Accepts versions like `go1.26.8`.

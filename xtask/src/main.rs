@@ -11,6 +11,9 @@ mod demo;
 mod dev;
 mod fuzz;
 mod golang;
+mod install;
+#[cfg(test)]
+mod layout;
 mod node;
 mod package;
 mod pictures;
@@ -19,14 +22,16 @@ mod step;
 mod style;
 mod system;
 mod test;
+mod tiers;
 mod toolchain;
 mod tools;
 mod workspace;
 
 use std::process::ExitCode;
 
-use test::Tier;
 use workspace::Workspace;
+
+use crate::tiers::Tier;
 
 const USAGE: &str = "\
 usage: cargo xtask COMMAND

@@ -6,12 +6,7 @@ use std::{
     process::Command,
 };
 
-use crate::{
-    compile, step, system,
-    test::{Tier, journeys},
-    tools,
-    workspace::Workspace,
-};
+use crate::{compile, step, system, test::journeys, tiers::Tier, tools, workspace::Workspace};
 
 /// `arguments` go to Playwright, for example to take only some pictures (`--grep cluster`).
 ///

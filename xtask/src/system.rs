@@ -92,7 +92,8 @@ fn is_installed(program: Program) -> bool {
                 .into_iter()
                 .flatten()
                 .flatten();
-            versions.any(|it| it.path().join("bin/initdb").is_file()) || find("initdb").is_some()
+            versions.any(|version| version.path().join("bin/initdb").is_file())
+                || find("initdb").is_some()
         }
         (name, _) => find(name).is_some(),
     }

@@ -2,7 +2,6 @@
 
 mod go;
 pub mod journeys;
-pub mod needs;
 mod parts;
 mod rust;
 mod seeds;
@@ -22,21 +21,12 @@ use status::{Checkout, PartResult};
 use summary::{Outcome, Summary, TestResult};
 
 use crate::{
-    bundle::BuildProfile, check, compile, golang, package, site, step, tools, workspace::Workspace,
+    bundle::BuildProfile, check, compile, golang, package, site, step, tiers, tiers::Tier, tools,
+    workspace::Workspace,
 };
 
 const ALL_RUST_TESTS: Suite = Suite::Rust("all()");
 const RELEASE_BUILD: &str = "release build";
-
-/// Which tests run. Each tier needs the tools of those before it. `.config/nextest.toml` assigns the
-/// Rust tests.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Tier {
-    Quick,
-    Default,
-    Full,
-    Soak,
-}
 
 /// Where the fixtures keep Quorate's state. Some tests run a second time, on PostgreSQL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -326,7 +316,7 @@ fn check_release(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result
     let packages = package::build(workspace)?;
     let contents = package::check_contents(workspace, &packages);
     summary.check("contents of the packages", contents);
-    if needs::has_rights_of_root() {
+    if tiers::has_rights_of_root() {
         summary.check(
             INSTALLATION,
             package::test_installation(workspace, &packages),
@@ -339,7 +329,8 @@ fn check_release(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result
 
 #[cfg(test)]
 mod tests {
-    use super::{Database, Outcome, TestResult, Tier, parse};
+    use super::{Database, Outcome, TestResult, parse};
+    use crate::tiers::Tier;
 
     #[test]
     fn second_pass_counts_only_its_own_tests() {

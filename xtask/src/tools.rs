@@ -1,22 +1,18 @@
 //! The programs that tests run. Each is installed into the checkout and linked as
 //! `target/tools/NAME`. Tests only look there: they download and build nothing.
 
-mod install;
-
-pub use install::{Source, link};
-
 use crate::{
-    golang, node, package,
-    system::{self, Program},
-    test::{Tier, needs},
+    golang,
+    install::{PINS, Source, link},
+    node, package, system,
+    system::Program,
+    tiers,
+    tiers::Tier,
     workspace::Workspace,
 };
 
 /// The name in `target/tools`, and where the tool comes from.
 pub type Tool = (&'static str, Source);
-
-/// The folder with the files that pin versions.
-pub const PINS: &str = "server/test-support/programs";
 
 const QUICK: [Tool; 1] = [(
     "cargo-nextest",
@@ -54,7 +50,7 @@ const DEFAULT: [Tool; 5] = [
     ("rsyslog", debian(&["rsyslog", "rsyslog-gnutls"], "")),
 ];
 
-const FULL: [Tool; 15] = [
+const FULL: [Tool; 16] = [
     (
         "bao-2.6",
         Source::Pip {
@@ -124,6 +120,13 @@ const FULL: [Tool; 15] = [
         "schemathesis",
         Source::Pip {
             requirements: "schemathesis.txt",
+            path: "",
+        },
+    ),
+    (
+        "openapi-python-client",
+        Source::Pip {
+            requirements: "openapi-python-client.txt",
             path: "",
         },
     ),
@@ -209,7 +212,7 @@ fn system_programs(tier: Tier) -> Vec<Program> {
             ("systemd-analyze", "systemd"),
         ]);
     }
-    if tier == Tier::Full && needs::has_rights_of_root() {
+    if tier == Tier::Full && tiers::has_rights_of_root() {
         programs.extend(package::INSTALLATION_PROGRAMS);
     }
     programs

@@ -7,12 +7,12 @@ use std::{collections::BTreeMap, net::Ipv4Addr, time::Duration};
 
 use quorate::{
     configuration::Listen,
-    console::{Application, Settings},
+    console::{Application, ConsoleSettings},
 };
 use quorate_control::{ClusterSetup, Control, PollIntervals};
 use quorate_model::{AccessRole, ClusterName, Grant, HostCommands, Kind, Registration, Thresholds};
-use quorate_simulated::Cluster;
-use quorate_test_support::wait;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 use reqwest::{Client, ClientBuilder, Method, RequestBuilder, Response, redirect};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -23,13 +23,19 @@ pub const CLUSTER: &str = "sim";
 /// Generous timeout for events that normally happen at once.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
+/// What outlives a server.
+pub struct ConsoleParts {
+    pub data: TempDir,
+    pub cluster: SimulatedCluster,
+}
+
 pub struct Running {
     pub control: Control,
     /// Without a trailing slash.
     pub address: String,
     /// `http://127.0.0.1:…` without the base path.
     pub origin: String,
-    pub cluster: Cluster,
+    pub cluster: SimulatedCluster,
     pub http: Client,
     pub data: TempDir,
     pub stop: CancellationToken,
@@ -42,18 +48,17 @@ impl Running {
     }
 
     /// Starts a server with settings modified by `change`.
-    pub async fn with(change: impl FnOnce(&mut Settings)) -> Self {
+    pub async fn with(change: impl FnOnce(&mut ConsoleSettings)) -> Self {
         let data = tempfile::tempdir().unwrap();
-        Self::on((data, Cluster::healthy(3, 1)), change).await
+        let cluster = SimulatedCluster::healthy(3, 1);
+        Self::on(ConsoleParts { data, cluster }, change).await
     }
 
     /// Starts a server with the data and cluster of [`Running::stopped`].
-    pub async fn on(
-        (data, cluster): (TempDir, Cluster),
-        change: impl FnOnce(&mut Settings),
-    ) -> Self {
+    pub async fn on(parts: ConsoleParts, change: impl FnOnce(&mut ConsoleSettings)) -> Self {
+        let ConsoleParts { data, cluster } = parts;
         let listen = Listen::Tcp((Ipv4Addr::LOCALHOST, 0).into());
-        let mut settings = Settings::new(data.path().join("data"), listen);
+        let mut settings = ConsoleSettings::new(data.path().join("data"), listen);
         settings.clusters = vec![ClusterSetup {
             registration: Registration {
                 name: ClusterName::from(CLUSTER),
@@ -70,13 +75,14 @@ impl Running {
             },
             driver: cluster.driver(),
             polling: PollIntervals::default(),
+            seeds: Vec::new(),
             join_allowed: vec![
                 "10.0.0.0/8:7000".to_owned(),
                 "http://10.0.0.0/8:7000".to_owned(),
             ],
         }];
         change(&mut settings);
-        quorate_test_support::postgres::attach_if_selected(&settings.data_dir);
+        quorate_test_base::postgres::attach_if_selected(&settings.data_dir);
         let application = Application::build(settings).await.unwrap();
         let origin = format!("http://127.0.0.1:{}", application.port());
         let control = application.control().clone();
@@ -114,7 +120,7 @@ impl Running {
     }
 
     /// Stops the server. Returns its data and cluster after all files are closed.
-    pub async fn stopped(mut self) -> (TempDir, Cluster) {
+    pub async fn stopped(mut self) -> ConsoleParts {
         let data = std::mem::replace(&mut self.data, tempfile::tempdir().unwrap());
         let cluster = self.cluster.clone();
         self.stop().await;
@@ -124,7 +130,7 @@ impl Running {
             lock.try_lock().is_ok()
         })
         .await;
-        (data, cluster)
+        ConsoleParts { data, cluster }
     }
 
     /// A token with `role` everywhere.

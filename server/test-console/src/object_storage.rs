@@ -2,10 +2,10 @@
 
 use std::{fs, path::Path, process::Command};
 
-use quorate_audit_verify::note::{Note, SigningKey};
+use quorate_audit_verify::note::{SignedNote, SigningKey};
 use quorate_model::ClusterSelector;
-use quorate_object_storage::{Digest, Manifest, Storage, StorageSettings};
-use quorate_test_support::{ports, process::Process, tools, wait};
+use quorate_object_storage::{Digest, SnapshotManifest, Storage, StorageSettings};
+use quorate_test_base::{ports, process::Process, tools, wait};
 use tempfile::TempDir;
 
 use crate::console::client;
@@ -161,7 +161,7 @@ pub fn new_identity(file: &Path) -> String {
 
 /// Stores `file` as a snapshot that a key of the tests has signed.
 pub async fn store_snapshot(storage: &Storage, cluster: &str, id: &str, file: &Path) {
-    let manifest = Manifest {
+    let manifest = SnapshotManifest {
         id: id.to_owned(),
         cluster: cluster.to_owned(),
         origin: Default::default(),
@@ -173,6 +173,6 @@ pub async fn store_snapshot(storage: &Storage, cluster: &str, id: &str, file: &P
         encrypted: None,
     };
     let key = SigningKey::of_seed("test", [1; 32]).unwrap();
-    let sign = |text: &str| Note::sign(text, &[key]).map_err(|error| error.to_string());
+    let sign = |text: &str| SignedNote::sign(text, &[key]).map_err(|error| error.to_string());
     storage.save_snapshot(file, &manifest, sign).await.unwrap();
 }

@@ -5,7 +5,7 @@ use std::{
     process::{Command, Output, Stdio},
 };
 
-use quorate_test_support::{process::Process, wait};
+use quorate_test_base::{process::Process, wait};
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -202,6 +202,6 @@ impl Program {
             Err(_) => Value::Null,
         };
         let holds = |view: &Value| view["issues"].is_array() && holds(view);
-        quorate_test_support::wait::for_value(what, 90, read, holds).await
+        quorate_test_base::wait::for_value(what, 90, read, holds).await
     }
 }

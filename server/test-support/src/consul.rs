@@ -5,9 +5,8 @@ pub mod calls;
 
 use std::{fs, path::PathBuf, time::Duration};
 
+use quorate_test_base::{ports, process::Process, tools, wait};
 use serde_json::{Value, json};
-
-use crate::{ports, process::Process, tools, wait};
 
 /// Has all permissions, for this local agent only.
 const MANAGEMENT_TOKEN: &str = "0f2c41d7-6a0e-4c39-8a5f-3d1b7c9e2a46";

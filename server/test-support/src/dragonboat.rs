@@ -9,11 +9,10 @@ use std::{
     process::{Child, ChildStdin, Stdio},
 };
 
+use quorate_test_base::{process, tools};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
-
-use crate::{process, tools};
 
 pub const TOKEN: &str = "a-token-for-tests";
 
@@ -71,7 +70,8 @@ impl Hosts {
     pub async fn switch(&self, name: &str, switch: &str) -> Value {
         let url = format!("{}/switches/{switch}", self.hosts[name].origin);
         let response = self.http.get(url).send().await.unwrap();
-        let (status, text) = (response.status(), response.text().await.unwrap());
+        let status = response.status();
+        let text = response.text().await.unwrap();
         assert!(status.is_success(), "{switch} at {name}: {text}");
         serde_json::from_str(&text).unwrap()
     }

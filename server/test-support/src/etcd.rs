@@ -7,7 +7,6 @@ mod partition;
 mod queries;
 pub mod received;
 mod restore;
-mod version;
 
 use std::{
     net::TcpListener,
@@ -18,14 +17,14 @@ use std::{
 pub use grpc::with_grpc;
 pub use partition::NetworkPartition;
 use partition::PeerProxy;
-pub use queries::{Load, Root, hex};
+pub use queries::{ListedEtcdMember, Load, Root, hex};
+pub use quorate_test_base::process::Process;
+use quorate_test_base::{ports, tools, wait};
 pub use restore::Restore;
 pub(crate) use restore::run;
 use serde_json::json;
-pub use version::Version;
 
-pub use crate::{link::Cut, process::Process};
-use crate::{ports, wait};
+pub use crate::link::Cut;
 
 /// Cluster and member IDs follow from this token and the peer addresses.
 const CLUSTER_TOKEN: &str = "quorate";
@@ -137,8 +136,8 @@ impl Cluster {
             cluster.nodes[at].process.start(&arguments);
         }
         cluster
-            .until("all voters name a leader", 30, async |it| {
-                it.leader().await.is_some()
+            .until("all voters name a leader", 30, async |cluster| {
+                cluster.leader().await.is_some()
             })
             .await;
         for at in 0..cluster.nodes.len() {
@@ -243,11 +242,13 @@ impl Cluster {
     /// address changes nothing and shows when it is ready.
     pub async fn accepts_changes(&self) {
         let taken = json!({ "peerURLs": [self.nodes[0].peer] });
-        self.until("etcd takes changes", 30, async |it| {
-            let Some(leader) = it.leader().await else {
+        self.until("etcd takes changes", 30, async |cluster| {
+            let Some(leader) = cluster.leader().await else {
                 return false;
             };
-            let (_, response) = it.call(&leader, "cluster/member/add", taken.clone()).await;
+            let (_, response) = cluster
+                .call(&leader, "cluster/member/add", taken.clone())
+                .await;
             response["message"]
                 .as_str()
                 .is_some_and(|text| text.contains("already exists"))
@@ -289,11 +290,12 @@ impl Cluster {
     /// Starts a node that was added to the cluster and returns its id when it responds.
     pub async fn start_new_member(&mut self, name: &str) -> String {
         self.wait_until_listed(&self.node(name).peer).await;
-        let (all, at) = (self.peers(), self.at(name));
+        let all = self.peers();
+        let at = self.at(name);
         let arguments = self.arguments(&self.nodes[at], &all, "existing");
         self.nodes[at].process.start(&arguments);
-        self.until("the new member responds", 30, async |it| {
-            it.status(name).await.is_some()
+        self.until("the new member responds", 30, async |cluster| {
+            cluster.status(name).await.is_some()
         })
         .await;
         self.read_id(at).await;
@@ -342,7 +344,8 @@ impl Cluster {
 
     /// Restarts a killed member with its data.
     pub fn restart(&mut self, name: &str) {
-        let (all, at) = (self.peers(), self.at(name));
+        let all = self.peers();
+        let at = self.at(name);
         let arguments = self.arguments(&self.nodes[at], &all, "existing");
         self.nodes[at].process.start(&arguments);
     }
@@ -400,4 +403,34 @@ pub fn free_host() -> String {
         assert!(is_free, "{host}:{port} is in use: stop the local etcd");
     }
     host
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Version {
+    V3_4,
+    V3_5,
+    V3_6,
+    V3_7,
+}
+
+impl Version {
+    /// The path of the server.
+    #[must_use]
+    pub fn program(self) -> PathBuf {
+        tools::path(match self {
+            Self::V3_4 => "etcd-3.4",
+            Self::V3_5 => "etcd-3.5",
+            Self::V3_6 => "etcd-3.6",
+            Self::V3_7 => "etcd-3.7",
+        })
+    }
+
+    /// The path of an `etcdctl` that works with this version.
+    #[must_use]
+    pub fn etcdctl(self) -> PathBuf {
+        tools::path(match self {
+            Self::V3_4 => "etcdctl-3.4",
+            Self::V3_5 | Self::V3_6 | Self::V3_7 => "etcdctl",
+        })
+    }
 }

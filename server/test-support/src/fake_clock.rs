@@ -3,9 +3,8 @@
 
 use std::{env::consts::ARCH, fs, path::PathBuf};
 
+use quorate_test_base::tools;
 use tempfile::TempDir;
-
-use crate::tools;
 
 pub const DAY_SECONDS: i64 = 24 * 60 * 60;
 

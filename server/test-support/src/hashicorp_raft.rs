@@ -9,11 +9,10 @@ use std::{
     process::{Child, ChildStdin, Stdio},
 };
 
+use quorate_test_base::{ports, process, tools, wait};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use crate::{ports, process, tools, wait};
 
 pub const TOKEN: &str = "a-token-for-tests";
 pub const READ_TOKEN: &str = "a-token-to-look";
@@ -80,13 +79,13 @@ impl Nodes {
             timeout,
             disks,
         };
-        nodes.run_on_free_port("a", true);
+        nodes.run_on_free_port("a", &["-bootstrap"]);
         nodes
     }
 
     /// Starts a node that belongs to no cluster and returns its origin.
     pub fn new_member(&mut self, id: &str) -> String {
-        self.run_on_free_port(id, false);
+        self.run_on_free_port(id, &[]);
         self.running[id].origin()
     }
 
@@ -98,7 +97,7 @@ impl Nodes {
         // A killed process may hold its port and files a moment longer.
         let what = format!("{id} starts again");
         wait::blocking_until(&what, wait::seconds(60).every_ms(200), || {
-            self.run(id, port, false)
+            self.run(id, port, &[])
         });
     }
 
@@ -110,14 +109,14 @@ impl Nodes {
         }
     }
 
-    fn run_on_free_port(&mut self, id: &str, bootstrap: bool) {
+    fn run_on_free_port(&mut self, id: &str, options: &[&str]) {
         // The agent listens on the port after that of Raft.
-        let started = self.run(id, ports::reserve_consecutive(2), bootstrap);
+        let started = self.run(id, ports::reserve_consecutive(2), options);
         assert!(started, "{id} did not start");
     }
 
     /// Returns whether the node started.
-    fn run(&mut self, id: &str, port: u16, bootstrap: bool) -> bool {
+    fn run(&mut self, id: &str, port: u16, options: &[&str]) -> bool {
         let mut command = process::command(tools::path("hashicorp-raft-node"));
         command
             .args(["serve", "-with-parent", "-timeout", self.timeout, "-id", id])
@@ -128,11 +127,9 @@ impl Nodes {
             .arg(self.dir.path().join("token"))
             .arg("-read-token-file")
             .arg(self.dir.path().join("read-token"))
+            .args(options)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped());
-        if bootstrap {
-            command.arg("-bootstrap");
-        }
         let mut child = process::spawn(command);
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap())

@@ -32,11 +32,9 @@ impl Proxy {
             released: watch::Sender::new(false),
         };
         let target = target.trim_start_matches("http://").to_owned();
-        let (limit, holding, released) = (
-            Arc::clone(&proxy.limit),
-            proxy.holding.clone(),
-            proxy.released.clone(),
-        );
+        let limit = Arc::clone(&proxy.limit);
+        let holding = proxy.holding.clone();
+        let released = proxy.released.clone();
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 let Ok(far) = TcpStream::connect(&target).await else {
@@ -45,8 +43,9 @@ impl Proxy {
                 let (near_in, near_out) = near.into_split();
                 let (far_in, far_out) = far.into_split();
                 tokio::spawn(forward(near_in, far_out));
-                let (limit, holding, released) =
-                    (Arc::clone(&limit), holding.clone(), released.subscribe());
+                let limit = Arc::clone(&limit);
+                let holding = holding.clone();
+                let released = released.subscribe();
                 tokio::spawn(forward_response(far_in, near_out, limit, holding, released));
             }
         });

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use quorate_test_base::{ports, process, process::Process, tools, wait};
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType,
     ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth},
@@ -18,12 +19,7 @@ use rcgen::{
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::{
-    etcd::{Version, free_host, run},
-    ports,
-    process::{self, Process},
-    tools, wait,
-};
+use crate::etcd::{Version, free_host, run};
 
 const ADMIN_TOKEN: &str = "token-of-the-test";
 
@@ -107,10 +103,8 @@ impl ControlPlane {
 
     fn new_machine(&self, name: &str) -> Machine {
         let host = free_host();
-        let (client, peer) = (
-            format!("https://{host}:2379"),
-            format!("https://{host}:2380"),
-        );
+        let client = format!("https://{host}:2379");
+        let peer = format!("https://{host}:2380");
         let local_client = format!("https://127.0.0.1:{}", ports::reserve());
         let metrics = format!("http://127.0.0.1:{}", ports::reserve());
         let volume = self.dir.path().join(name);
@@ -343,7 +337,9 @@ impl ControlPlane {
     /// Restores all members from the saved snapshot, with their old IDs. The API server keeps running.
     pub fn restore_snapshot(&mut self) {
         let snapshot = self.path("snapshot");
-        self.machines.iter_mut().for_each(|it| it.etcd.kill());
+        self.machines
+            .iter_mut()
+            .for_each(|machine| machine.etcd.kill());
         for machine in &mut self.machines {
             fs::remove_dir_all(&machine.volume).unwrap();
             let mut restore = Command::new(tools::path("etcdutl"));

@@ -2,7 +2,6 @@
 //! downloads and builds nothing, and panics if something is missing. It contains no test cases.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
-pub mod authenticator;
 pub mod certificates;
 pub mod consul;
 pub mod contract;
@@ -20,15 +19,8 @@ pub mod openbao;
 pub mod openraft;
 pub mod openziti;
 pub mod own_network;
-pub mod pdf_text;
-pub mod ports;
-pub mod postgres;
-pub mod process;
 pub mod raftadmin;
 pub mod relay;
-pub mod stored;
-pub mod tools;
-pub mod wait;
 
 use std::env;
 

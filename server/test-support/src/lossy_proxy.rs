@@ -36,10 +36,8 @@ impl LossyProxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
         let plan = Arc::<Plan>::default();
-        let (node, shared_plan) = (
-            node.trim_start_matches("http://").to_owned(),
-            Arc::clone(&plan),
-        );
+        let node = node.trim_start_matches("http://").to_owned();
+        let shared_plan = Arc::clone(&plan);
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 if let Ok(far) = TcpStream::connect(&node).await {

@@ -5,20 +5,21 @@ mod calls;
 pub mod driving;
 mod node;
 mod partition;
-mod recovery;
 
 use std::{
+    fs,
     path::{Path, PathBuf},
     time::Duration,
 };
 
+use bytes::Bytes;
 pub use calls::Load;
 pub use node::{Node, Seal};
 pub use partition::NetworkPartition;
+use quorate_test_base::{tools, wait};
 use serde_json::json;
 
 pub use crate::link::Cut;
-use crate::{tools, wait};
 
 /// The minimal policy for Quorate, with the optional permission to restore.
 pub const POLICY: &str = r#"
@@ -34,6 +35,13 @@ path "sys/storage/raft/remove-peer"             { capabilities = ["update"] }
 path "sys/step-down"                            { capabilities = ["update", "sudo"] }
 "#;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NodeIds {
+    Fixed,
+    /// No `node_id` is set, so a node generates a UUID whenever it starts without data.
+    Random,
+}
+
 /// The options of a test cluster.
 #[derive(Clone, Debug)]
 pub struct Shape {
@@ -47,8 +55,7 @@ pub struct Shape {
     /// Each node lists the voters under `retry_join`, as the deployment guides do. If false, an empty
     /// node waits for a request to join.
     pub retry_join: bool,
-    /// No `node_id` is set, so a node generates a UUID whenever it starts without data.
-    pub random_ids: bool,
+    pub node_ids: NodeIds,
     /// If false, elections and autopilot are several times faster than by default.
     pub default_timing: bool,
     /// Members send their id in every response. OpenBao disables this by default.
@@ -80,7 +87,7 @@ impl Default for Shape {
             seal: Seal::Static,
             threshold: 1,
             retry_join: true,
-            random_ids: false,
+            node_ids: NodeIds::Fixed,
             default_timing: false,
             node_id_header: false,
             options: String::new(),
@@ -190,8 +197,9 @@ impl Cluster {
             node.stop().await;
             node.advertise(address);
             node.start();
-            self.until("it answers and a leader is known", 60, async |it| {
-                matches!(it.health(id).await, Some(200 | 429)) && it.leader().await.is_some()
+            self.until("it answers and a leader is known", 60, async |cluster| {
+                matches!(cluster.health(id).await, Some(200 | 429))
+                    && cluster.leader().await.is_some()
             })
             .await;
         }
@@ -213,8 +221,8 @@ impl Cluster {
             Seal::Static => json!({ "recovery_shares": 1, "recovery_threshold": 1 }),
             Seal::Shamir => json!({ "secret_shares": threshold, "secret_threshold": threshold }),
         };
-        self.until("the first node answers", 60, async |it| {
-            it.health("n1").await == Some(501)
+        self.until("the first node answers", 60, async |cluster| {
+            cluster.health("n1").await == Some(501)
         })
         .await;
         let (status, response) = self.put("n1", "sys/init", shares).await;
@@ -225,8 +233,8 @@ impl Cluster {
             self.unseal_key = self.more_keys.pop();
             self.unseal("n1").await;
         }
-        self.until("n1 leads", 90, async |it| {
-            it.health("n1").await == Some(200)
+        self.until("n1 leads", 90, async |cluster| {
+            cluster.health("n1").await == Some(200)
         })
         .await;
         self.join_others().await;
@@ -237,15 +245,19 @@ impl Cluster {
                 .await;
             assert_eq!(status, 204, "{text}");
         }
-        self.until("all voters vote", 60, async |it| {
-            let members = it.members("n1").await;
+        self.until("all voters vote", 60, async |cluster| {
+            let members = cluster.members("n1").await;
             members.len() == voters + learners
                 && members.iter().filter(|(_, voter)| *voter).count() == voters
         })
         .await;
         self.make_operator().await;
-        self.until("autopilot is content", 90, async |it| {
-            it.get("n1", "sys/storage/raft/autopilot/state").await.1["data"]["healthy"] == true
+        self.until("autopilot is content", 90, async |cluster| {
+            cluster
+                .get("n1", "sys/storage/raft/autopilot/state")
+                .await
+                .1["data"]["healthy"]
+                == true
         })
         .await;
     }
@@ -306,13 +318,13 @@ impl Cluster {
         assert!(self.unseal_key.is_some(), "only a Shamir seal has keys");
         for key in self.unseal_keys() {
             // A joining node that gets its key twice ignores `sys/step-down` until it restarts.
-            self.until("sending the unseal key", 60, async |it| {
-                it.put(id, "sys/unseal", json!({ "key": key })).await.0 == 200
+            self.until("sending the unseal key", 60, async |cluster| {
+                cluster.put(id, "sys/unseal", json!({ "key": key })).await.0 == 200
             })
             .await;
         }
-        self.until("unsealing", 60, async |it| {
-            matches!(it.health(id).await, Some(200 | 429))
+        self.until("unsealing", 60, async |cluster| {
+            matches!(cluster.health(id).await, Some(200 | 429))
         })
         .await;
     }
@@ -399,4 +411,49 @@ fn client(timeout: Duration) -> reqwest::Client {
         .redirect(reqwest::redirect::Policy::none())
         .timeout(timeout);
     client.build().unwrap()
+}
+
+impl Cluster {
+    /// Restarts a node with a `peers.json` that makes it the only voter, and waits until it leads. The
+    /// other nodes keep their data.
+    pub async fn recover_alone(&mut self, id: &str) {
+        let node = self.node_mut(id);
+        node.stop().await;
+        let peers = json!([{ "id": node.raft_id(), "address": node.cluster, "non_voter": false }]);
+        fs::write(node.data_dir().join("raft/peers.json"), peers.to_string()).unwrap();
+        self.start_unsealed(id).await;
+        let leads = async |cluster: &Self| cluster.health(id).await == Some(200);
+        self.until("the recovered node leads", 90, leads).await;
+    }
+
+    /// Starts a stopped node with its data, and waits until it is unsealed.
+    pub async fn start_unsealed(&mut self, id: &str) {
+        self.node_mut(id).start();
+        if self.shape.seal == Seal::Shamir {
+            self.unseal(id).await;
+        }
+        let is_unsealed =
+            async |cluster: &Self| matches!(cluster.health(id).await, Some(200 | 429));
+        self.until("the node is unsealed", 60, is_unsealed).await;
+    }
+
+    /// A snapshot from the leader.
+    pub async fn save_snapshot(&self) -> Bytes {
+        let request = self.http.get(self.snapshot_url().await);
+        let response = request.header("X-Vault-Token", &self.root).send().await;
+        let response = response.unwrap().error_for_status().unwrap();
+        response.bytes().await.unwrap()
+    }
+
+    /// Restores a snapshot into the running cluster. The data changes about 6 s after this returns.
+    pub async fn restore_snapshot(&self, snapshot: Bytes) {
+        let request = self.http.post(self.snapshot_url().await).body(snapshot);
+        let response = request.header("X-Vault-Token", &self.root).send().await;
+        assert_eq!(response.unwrap().status(), 204);
+    }
+
+    async fn snapshot_url(&self) -> String {
+        let leader = self.leader().await.expect("a leader");
+        format!("{}/v1/sys/storage/raft/snapshot", self.node(&leader).api)
+    }
 }

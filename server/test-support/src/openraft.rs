@@ -11,10 +11,9 @@ use quorate_agent_openraft::{
     wire::{ChangeRequest, GroupView, Receipt, Verb},
 };
 use quorate_demo::node::{Node, NodeError, NodeOptions};
+use quorate_test_base::{ports, wait};
 use serde_json::Value;
 use tempfile::TempDir;
-
-use crate::{ports, wait};
 
 pub const TOKEN: &str = "a-token-for-tests";
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -65,13 +64,13 @@ impl Cluster {
         cluster
     }
 
-    pub fn options(&self, id: u64, first_start: bool) -> NodeOptions {
+    pub fn first_start_options(&self, id: u64) -> NodeOptions {
         NodeOptions {
             dir: self.node_dir(id),
             listen: ([127, 0, 0, 1], ports::reserve()).into(),
             id,
             cluster_id: self.cluster_id.clone(),
-            first_start,
+            first_start: true,
             token_file: self.dir.path().join("token"),
             parent: None,
             agent: true,
@@ -83,14 +82,17 @@ impl Cluster {
     }
 
     pub async fn first_start(&mut self, id: u64) -> Result<(), NodeError> {
-        let node = Node::start(&self.options(id, true)).await?;
+        let node = Node::start(&self.first_start_options(id)).await?;
         self.nodes.insert(id, node);
         Ok(())
     }
 
     /// Restarts a node with its data. Its files are released a moment after it stopped.
     pub async fn restart(&mut self, id: u64) {
-        let options = self.options(id, false);
+        let options = NodeOptions {
+            first_start: false,
+            ..self.first_start_options(id)
+        };
         let node = wait::for_some("the node starts again", wait::DEFAULT, async || {
             Node::start(&options).await.ok()
         })

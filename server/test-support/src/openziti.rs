@@ -4,6 +4,7 @@
 //! configuration.
 
 mod certificates;
+mod controller;
 pub mod description;
 mod edge;
 mod fabric;
@@ -24,19 +25,18 @@ use std::{
 };
 
 use certificates::{Authority, ClientIdentity};
-pub use edge::{ADMINISTRATOR, NOBODY};
-use quorate_drivers::{Connection, Login};
+pub use controller::Exchange;
+use controller::{Access, Controller};
+pub use edge::{ADMINISTRATOR, NOBODY, UserPassword};
+use quorate_drivers::{ConnectionSettings, Login};
 use quorate_model::{Kind, Secret};
-pub use routes::Exchange;
-use routes::{Access, Controller};
+use quorate_test_base::wait;
 use server::Server;
 use simulation::Node;
 pub use simulation::{
     OneTimeFault, ProcessState, Server as RaftServer, Simulation, State, Timings,
 };
 use tokio::task::JoinHandle;
-
-use crate::wait;
 
 /// The options of a cluster. The controllers are `n1`, `n2` …: first voters, then learners, then
 /// controllers that belong to no cluster.
@@ -263,17 +263,17 @@ impl StandIn {
 
     /// The number of calls of this path on this controller.
     pub fn calls(&self, id: &str, path: &str) -> usize {
-        let is_it = |it: &&Exchange| it.node == id && it.path.ends_with(path);
-        self.exchanges().iter().filter(is_it).count()
+        let is_match = |exchange: &&Exchange| exchange.node == id && exchange.path.ends_with(path);
+        self.exchanges().iter().filter(is_match).count()
     }
 
     /// A connection by name and password with these seeds.
-    pub fn connection(&self, seeds: &[&str]) -> Connection {
-        Connection {
+    pub fn connection(&self, seeds: &[&str]) -> ConnectionSettings {
+        ConnectionSettings {
             login: Some(login(ADMINISTRATOR)),
             ca_pem: Some(self.authority.pem().into_bytes()),
             change_timeout: Duration::from_secs(5),
-            ..Connection::new(
+            ..ConnectionSettings::new(
                 "ziti",
                 Kind::Openziti,
                 seeds.iter().map(|id| self.url(id)).collect(),
@@ -288,10 +288,10 @@ impl StandIn {
     }
 }
 
-pub fn login((username, password): (&str, &str)) -> Login {
+pub fn login(user: UserPassword) -> Login {
     Login {
-        username: username.to_owned(),
-        password: Secret::new(password),
+        username: user.username.to_owned(),
+        password: Secret::new(user.password),
     }
 }
 

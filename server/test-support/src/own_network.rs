@@ -6,7 +6,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use crate::{process::Process, wait};
+use quorate_test_base::{process::Process, wait};
 
 /// The address of a member. All of 10.99.0.0/16 is on this machine.
 pub const MEMBER: &str = "10.99.0.1";

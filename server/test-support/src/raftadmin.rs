@@ -11,11 +11,10 @@ use std::{
     time::Duration,
 };
 
+use quorate_test_base::{ports, process, tools, wait};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
-
-use crate::{ports, process, tools, wait};
 
 pub struct Node {
     child: Child,

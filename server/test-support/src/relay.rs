@@ -6,6 +6,7 @@ use std::{
     sync::Arc,
 };
 
+use quorate_test_base::tools;
 use rustls::{
     ServerConfig,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
@@ -16,8 +17,6 @@ use tokio::{
     task::{AbortHandle, JoinSet},
 };
 use tokio_rustls::TlsAcceptor;
-
-use crate::tools;
 
 pub struct Relay {
     pub port: u16,

@@ -157,13 +157,15 @@ async fn every_role_can_request_only_its_actions() {
 
 /// Every place where routes are registered. `router::listed` reads each of them, and the table is compared
 /// with it. A route registered anywhere else would be in no table.
-const ADDED: [(&str, usize); 3] = [
+const ADDED: [(&str, usize); 4] = [
     // A standby has only `/healthz` and `/metrics`, and no data.
     ("console/standby.rs", 2),
-    // The route table, the server functions, the pages.
-    ("http/router.rs", 3),
+    // The route tables.
+    ("http/route.rs", 1),
+    // The server functions, the pages.
+    ("http/router.rs", 2),
     // The OpenAPI description, which is listed by name.
-    ("http/rest/mod.rs", 1),
+    ("http/rest.rs", 1),
 ];
 /// Where routers are combined, and from which parts.
 const PUT_TOGETHER: [(&str, &[&str]); 2] = [
@@ -176,7 +178,7 @@ const PUT_TOGETHER: [(&str, &[&str]); 2] = [
             ".nest(\"/api/v1\", rest::routes(console))",
         ],
     ),
-    ("http/rest/mod.rs", &[".merge(guarded)"]),
+    ("http/rest.rs", &[".merge(guarded)"]),
 ];
 
 /// Source text of the program, by path.
@@ -185,7 +187,7 @@ fn sources(folder: &std::path::Path, found: &mut Vec<(String, String)>) {
         let path = file.unwrap().path();
         if path.is_dir() {
             sources(&path, found);
-        } else if path.extension().is_some_and(|it| it == "rs") {
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
             let text = std::fs::read_to_string(&path).unwrap();
             // Tests have their own routers.
             let text = text.split("#[cfg(test)]").next().unwrap_or_default();

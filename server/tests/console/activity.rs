@@ -1,8 +1,8 @@
 //! `quorate ctl activity`.
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::Running;
-use quorate_test_support::wait;
 
 use crate::ctl::Ctl;
 
@@ -27,7 +27,10 @@ async fn ctl_lists_activity_with_date_and_seconds() {
 
     let leaders = ctl.json("activity --kind leader").await;
     let items = leaders["items"].as_array().unwrap();
-    assert!(items.iter().all(|it| it["kind"] == "leader"), "{leaders}");
+    assert!(
+        items.iter().all(|item| item["kind"] == "leader"),
+        "{leaders}"
+    );
     let at = items[0]["at"].as_str().unwrap();
     let table = ctl.expect(0, "activity").await;
     let heading = table.lines().next().unwrap().to_lowercase();
@@ -37,7 +40,7 @@ async fn ctl_lists_activity_with_date_and_seconds() {
             .eq(["time", "cluster", "kind", "event"]),
         "{table}"
     );
-    let line = table.lines().find(|it| it.contains(title)).unwrap();
+    let line = table.lines().find(|line| line.contains(title)).unwrap();
     assert!(line.starts_with(&at[..19].replace('T', " ")), "{table}");
     assert!(
         table.lines().nth(1).unwrap().contains("Quorate started"),

@@ -65,8 +65,13 @@ fn issues() -> Vec<String> {
         CredentialUnreadable, ConfigurationRejected, RestartNeeded,
         DataDamaged, DataFileReplaced, DatabaseDown, RestoreTestFailed, RestoreTestOverdue,
         ClusterSplit, FormerVoterRunning, DataWentBack, MemberStarting, BackendError, EvidenceMissing,
+        Unrecognized,
     );
-    let codes = all.iter().map(|(_, code)| code.as_str());
+    // No rule raises it.
+    let codes = all
+        .iter()
+        .filter(|(_, code)| *code != IssueCode::Unrecognized)
+        .map(|(_, code)| code.as_str());
     codes.map(|code| format!("issue {code}")).collect()
 }
 
@@ -87,7 +92,7 @@ fn groups() -> Vec<String> {
     let classes = Class::ALL.into_iter();
     let advised = classes.filter(|class| !text::groups_hint(*class).is_empty());
     let mut groups: Vec<String> = advised
-        .map(|it| format!("groups {}", it.as_str()))
+        .map(|code| format!("groups {}", code.as_str()))
         .collect();
     groups.push("groups silent_host".to_owned());
     groups
@@ -96,7 +101,7 @@ fn groups() -> Vec<String> {
 fn steps() -> Vec<String> {
     let whole = WHOLE_STEPS
         .lines()
-        .filter(|it| it.ends_with("-> NextStep {"));
+        .filter(|line| line.ends_with("-> NextStep {"));
     let functions = STEPS.lines().chain(whole).filter_map(|line| {
         let (name, _) = line.strip_prefix("pub fn ")?.split_once('(')?;
         Some(format!("step {name}"))
@@ -163,7 +168,9 @@ async fn previews() -> Vec<String> {
 }
 
 fn commands() -> Vec<String> {
-    let verbs = Verb::ALL.into_iter().filter(|it| example(*it).is_some());
+    let verbs = Verb::ALL
+        .into_iter()
+        .filter(|verb| example(*verb).is_some());
     verbs
         .map(|verb| format!("command {}", verb.as_str()))
         .collect()
@@ -191,7 +198,7 @@ fn tests(folder: &Path, names: &mut Vec<String>) {
         let path = entry.path();
         if path.is_dir() {
             tests(&path, names);
-        } else if path.extension().is_some_and(|it| it == "rs") {
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
             let text = fs::read_to_string(&path).unwrap();
             let mut is_test = false;
             for line in text.lines() {

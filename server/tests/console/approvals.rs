@@ -4,8 +4,8 @@ use std::process::{Command, Output};
 
 use quorate_domain::approval::Rule;
 use quorate_model::{AccessRole, ClusterSelector, Verb};
+use quorate_test_base::wait;
 use quorate_test_console::console::{Form as _, Running, json};
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 const HOUR_MS: u64 = 3_600_000;

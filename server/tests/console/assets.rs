@@ -47,7 +47,7 @@ async fn fonts_of_the_style_sheet_are_served() {
     let sheet = response.text().await.unwrap();
     let fonts: Vec<&str> = sheet
         .split('"')
-        .filter(|it| it.ends_with(".woff2"))
+        .filter(|part| part.ends_with(".woff2"))
         .collect();
     assert_eq!(fonts.len(), 2, "{fonts:?}");
     for name in fonts {

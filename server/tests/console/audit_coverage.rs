@@ -1,8 +1,8 @@
 //! Every route that changes something writes an audit entry; the table gives a reason for all others.
 
 use quorate_model::{AccessRole, PolicyMode, audit::Filter};
+use quorate_test_base::wait;
 use quorate_test_console::console::{CLUSTER, Running};
-use quorate_test_support::wait;
 
 use crate::{
     examples::{self, ExistingIds},

@@ -12,8 +12,8 @@ use std::{
 
 use quorate_control::Control;
 use quorate_model::audit::Filter;
+use quorate_test_base::wait;
 use quorate_test_console::console::client;
-use quorate_test_support::wait;
 use serde_json::json;
 
 /// Less than one user's share of downloads: the last one may still hold its slot.
@@ -62,7 +62,8 @@ impl Drop for Served {
 async fn recorded(data: &Path) -> (u64, u64) {
     let control = Control::offline(data.to_owned()).await.unwrap();
     let actor = control.access.command_line_operator();
-    let (mut exports, mut after) = (0, 0);
+    let mut exports = 0;
+    let mut after = 0;
     loop {
         let page = control
             .audit_log
@@ -99,7 +100,8 @@ async fn kill_while_entries_are_written(rounds: u64) {
         let before = acknowledged.load(Ordering::SeqCst);
         let writers: Vec<_> = (0..WRITERS)
             .map(|_| {
-                let (token, counted) = (token.clone(), Arc::clone(&acknowledged));
+                let token = token.clone();
+                let counted = Arc::clone(&acknowledged);
                 let url = format!("{base}api/v1/audit/exports");
                 tokio::spawn(async move {
                     let http = client();

@@ -4,11 +4,11 @@ use std::process::{Command, Output};
 
 use quorate_audit_verify::{
     manifest::Manifest,
-    note::{Note, SigningKey, verifier_keys},
+    note::{SignedNote, SigningKey, verifier_keys},
 };
 use quorate_model::AccessRole;
+use quorate_test_base::{pdf_text, wait};
 use quorate_test_console::console::Running;
-use quorate_test_support::{pdf_text, wait};
 use serde_json::json;
 
 fn quorate(arguments: &[&str]) -> (Output, String) {
@@ -162,7 +162,7 @@ async fn audit_page_form_downloads_files() {
     assert!(!csv.contains("sign_in"), "{csv}");
     use base64::{Engine as _, engine::general_purpose::STANDARD};
     let note = String::from_utf8(STANDARD.decode(note).unwrap()).unwrap();
-    let note = Note::parse(&note).unwrap();
+    let note = SignedNote::parse(&note).unwrap();
     let actor = console.control.access.command_line_operator();
     let keys = console
         .control
@@ -400,7 +400,9 @@ async fn auditor_verifies_report_and_bundle_from_one_download() {
     // Both commands of the instructions, exactly as printed.
     let readme = std::fs::read_to_string(at("README.txt")).unwrap();
     let commands = readme.lines().map(str::trim_start);
-    let commands: Vec<&str> = commands.filter(|it| it.starts_with("quorate ")).collect();
+    let commands: Vec<&str> = commands
+        .filter(|command| command.starts_with("quorate "))
+        .collect();
     assert_eq!(commands.len(), 2, "{readme}");
     for command in &commands {
         let (done, output) = run_typed(command, folder.path());

@@ -9,8 +9,8 @@ use std::{
 
 use quorate_control::{AuditSink, FileSink};
 use quorate_model::AccessRole;
-use quorate_test_console::console::{Form as _, Running, json};
-use quorate_test_support::wait;
+use quorate_test_base::wait;
+use quorate_test_console::console::{ConsoleParts, Form as _, Running, json};
 use serde_json::{Value, json as body};
 
 use crate::audit_coverage::fresh;
@@ -177,8 +177,8 @@ async fn with_history(copy: Option<&Path>) -> (Running, String, PathBuf, u64) {
     let copy_destinations = || copy.map(copies).unwrap_or_default();
     let console = Running::with(|settings| settings.copies = copy_destinations()).await;
     let stopped = console.stopped().await;
-    let older = stopped.0.path().join("older.db");
-    std::fs::copy(stopped.0.path().join("data/quorate-audit.db"), &older).unwrap();
+    let older = stopped.data.path().join("older.db");
+    std::fs::copy(stopped.data.path().join("data/quorate-audit.db"), &older).unwrap();
     let console = Running::on(stopped, |settings| settings.copies = copy_destinations()).await;
     let token = console.token(AccessRole::Admin).await;
     for _ in 0..3 {
@@ -231,7 +231,7 @@ async fn check_attack(attack: Attack) {
         let copy_destinations = copy.map(copies).unwrap_or_default();
         let console = Running::on(stopped, |settings| settings.copies = copy_destinations).await;
         assert_eq!(change(&console, &token).await.0, 202);
-        let (data, _) = console.stopped().await;
+        let ConsoleParts { data, .. } = console.stopped().await;
         let (code, output) = verify(&data.path().join("data"));
         assert_eq!(code, Some(1), "{output}");
         assert!(
@@ -280,7 +280,7 @@ async fn blocks_changes_when_log_is_replaced_while_stopped() {
     for attack in attacks {
         let (console, token, older, _) = with_history(None).await;
         let stopped = console.stopped().await;
-        attack(&stopped.0.path().join("data/quorate-audit.db"), &older);
+        attack(&stopped.data.path().join("data/quorate-audit.db"), &older);
         let console = Running::on(stopped, |_| {}).await;
         assert_changes_blocked(&console, &token, None).await;
         acknowledge(&console, &token).await;
@@ -295,16 +295,16 @@ async fn external_copy_reveals_replaced_log_and_store() {
     let console = Running::with(|settings| settings.copies = copies(&file)).await;
     let token = console.token(AccessRole::Admin).await;
     let stopped = console.stopped().await;
-    let data = stopped.0.path().join("data");
+    let data = stopped.data.path().join("data");
     let names = ["quorate-audit.db", "quorate.db"];
     for name in names {
-        std::fs::copy(data.join(name), stopped.0.path().join(name)).unwrap();
+        std::fs::copy(data.join(name), stopped.data.path().join(name)).unwrap();
     }
     let console = Running::on(stopped, |settings| settings.copies = copies(&file)).await;
     assert_eq!(change(&console, &token).await.0, 202);
     let stopped = console.stopped().await;
     for name in names {
-        std::fs::copy(stopped.0.path().join(name), data.join(name)).unwrap();
+        std::fs::copy(stopped.data.path().join(name), data.join(name)).unwrap();
     }
     let copied = std::fs::read_to_string(&file).unwrap();
     let console = Running::on(stopped, |settings| settings.copies = copies(&file)).await;
@@ -337,15 +337,15 @@ async fn page_and_command_line_can_acknowledge() {
     // The command line can acknowledge it while Quorate runs.
     let stopped = console.stopped().await;
     let (data, mut now) = (
-        stopped.0.path().join("data"),
-        stopped.0.path().join("now.db"),
+        stopped.data.path().join("data"),
+        stopped.data.path().join("now.db"),
     );
     std::fs::copy(data.join("quorate-audit.db"), &now).unwrap();
     let console = Running::on(stopped, |_| {}).await;
     assert_eq!(change(&console, &token).await.0, 202);
     signed(&console, &token).await;
     let stopped = console.stopped().await;
-    now = stopped.0.path().join("now.db");
+    now = stopped.data.path().join("now.db");
     std::fs::rename(now, data.join("quorate-audit.db")).unwrap();
     let console = Running::on(stopped, |_| {}).await;
     assert_eq!(change(&console, &token).await.0, 503);

@@ -51,7 +51,8 @@ async fn audit_entry_has_proxy_and_client_address() {
         .iter()
         .map(|entry| (entry.source.peer.as_deref(), entry.source.client.as_deref()))
         .collect();
-    let (proxy, client) = (Some("127.0.0.1"), Some("203.0.113.9"));
+    let proxy = Some("127.0.0.1");
+    let client = Some("203.0.113.9");
     assert!(addresses.contains(&(proxy, client)), "{addresses:?}");
     assert!(addresses.contains(&(proxy, None)), "{addresses:?}");
     assert_eq!(addresses.len(), 2);
@@ -91,7 +92,7 @@ async fn guessing_client_behind_proxy_does_not_slow_others() {
 fn rejects_trusted_proxy_range_that_covers_everyone() {
     let of = |list: &str| {
         let text = format!("[server]\ntrusted_proxies = {list}\n");
-        Configuration::parse(&text, []).map(|it| it.trusted_proxies)
+        Configuration::parse(&text, []).map(|configuration| configuration.trusted_proxies)
     };
     assert_eq!(Configuration::parse("", []).unwrap().trusted_proxies, None);
     assert_eq!(of("[]").unwrap(), None);
@@ -107,7 +108,7 @@ fn rejects_trusted_proxy_range_that_covers_everyone() {
         "[\"proxy.example\"]",
     ] {
         let error = of(list).unwrap_err();
-        let is_expected = error.problems[0].starts_with("server.trusted_proxies: ");
+        let is_expected = error.messages[0].starts_with("server.trusted_proxies: ");
         assert!(is_expected, "{list}: {error}");
     }
 }

@@ -12,8 +12,8 @@ use std::{
 };
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{Form as _, Running};
-use quorate_test_support::wait;
 
 /// The owner of data directories that root uses.
 const OWNER: u32 = 4242;
@@ -261,7 +261,9 @@ fn check_reports_errors_and_exits_with_1() {
     assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
     let report: serde_json::Value = serde_json::from_str(&stdout(&output)).unwrap();
     let results = report["results"].as_array().unwrap().iter();
-    let problems: Vec<_> = results.filter(|it| it["result"] == "problem").collect();
+    let problems: Vec<_> = results
+        .filter(|result| result["result"] == "problem")
+        .collect();
     assert_eq!(report["problems"], problems.len());
     assert_eq!(problems[0]["subject"], "gone");
     assert!(problems[0]["code"].is_string() && problems[0]["next_steps"][0]["text"].is_string());
@@ -306,9 +308,9 @@ async fn show_prints_next_steps_and_members_that_do_not_replicate() {
         wait::DEFAULT,
         async || {
             let shown = stdout(&quorate(&["ctl", "show", "sim"], &environment));
-            let mut lines = shown.lines();
-            let cut_off =
-                lines.any(|line| line.starts_with("n4") && line.contains("Not replicating"));
+            let cut_off = shown
+                .lines()
+                .any(|line| line.starts_with("n4") && line.contains("Not replicating"));
             let steps =
                 "  1. Start n2 again.\n  2. If n2 does not come back, remove it.\n  3. Then add";
             cut_off && shown.contains(steps)

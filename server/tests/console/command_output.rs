@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::Running;
-use quorate_test_support::wait;
 
 use crate::ctl::{Ctl, exits_with};
 
@@ -116,8 +116,12 @@ async fn refusal_with_json_gives_its_reason_on_stderr() {
         .expect(3, "remove sim n1 --dry-run --json 2>/dev/null")
         .await;
     let preview: serde_json::Value = serde_json::from_str(&preview).unwrap();
-    let mut checks = preview["checks"].as_array().unwrap().iter();
-    let refusal = checks.find(|it| it["level"] == "refuse").unwrap();
+    let refusal = preview["checks"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|check| check["level"] == "refuse")
+        .unwrap();
     let reason = refusal["text"].as_str().unwrap();
     let printed = ctl
         .expect(3, "remove sim n1 --reason x --yes --json >/dev/null")

@@ -46,8 +46,12 @@ fn commands() -> Vec<(String, clap::Command)> {
     let mut open = vec![("quorate".to_owned(), Cli::command())];
     let mut all = Vec::new();
     while let Some((name, command)) = open.pop() {
-        let public = command.get_subcommands().filter(|it| !it.is_hide_set());
-        open.extend(public.map(|it| (format!("{name} {}", it.get_name()), it.clone())));
+        let public = command
+            .get_subcommands()
+            .filter(|command| !command.is_hide_set());
+        open.extend(
+            public.map(|command| (format!("{name} {}", command.get_name()), command.clone())),
+        );
         all.push((name, command));
     }
     all
@@ -68,7 +72,7 @@ fn changes_and_reads_take_the_common_options() {
         for option in expected {
             if !command
                 .get_arguments()
-                .any(|it| it.get_long() == Some(*option))
+                .any(|argument| argument.get_long() == Some(*option))
             {
                 missing.push(format!("{name} --{option}"));
             }
@@ -85,7 +89,7 @@ fn every_public_command_has_a_manual_page() {
     let pages = pages.map(|page| page.unwrap().file_name().into_string().unwrap());
     let expected = commands()
         .into_iter()
-        .map(|it| it.0.replace(' ', "-") + ".1");
+        .map(|command| command.0.replace(' ', "-") + ".1");
     assert_eq!(
         pages.collect::<BTreeSet<_>>(),
         expected.collect::<BTreeSet<_>>()

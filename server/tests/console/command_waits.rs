@@ -12,12 +12,14 @@ use std::{
 use axum::{
     Json, Router,
     http::StatusCode,
-    routing::{MethodRouter, post},
+    routing::{MethodRouter, get, post},
 };
 use quorate::configuration::Listen;
-use quorate_model::{AccessRole, Problem};
+use quorate_api::{AcceptedChange, ChangeResponse, MaintenanceResponse, PlanResponse};
+use quorate_model::{AccessRole, ChangeState, MaintenanceState, PlanState, Preview, Problem};
+use quorate_test_base::{ports, wait};
 use quorate_test_console::console::Running;
-use quorate_test_support::{ports, wait};
+use serde::{Serialize, de::DeserializeOwned};
 use serde_json::json;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncReadExt as _, BufReader};
 
@@ -36,12 +38,19 @@ async fn read_until(output: &mut (impl AsyncBufRead + Unpin), part: &str) -> Str
     text
 }
 
-/// A client of `proxy`, which stands in for Quorate.
-async fn client_of(proxy: Router) -> Ctl {
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = format!("http://{}", listener.local_addr().unwrap());
-    tokio::spawn(async move { axum::serve(listener, proxy).await });
-    Ctl::at(&address)
+/// The response of a real server to a command, for a stand-in to repeat.
+async fn recorded<T: DeserializeOwned>(line: &str) -> T {
+    let console = Running::start().await;
+    let ctl = Ctl::new(&console, AccessRole::Admin).await;
+    serde_json::from_value(ctl.json(line).await).unwrap()
+}
+
+async fn succeeded_plan() -> PlanResponse {
+    PlanResponse {
+        id: "1".to_owned(),
+        state: PlanState::Succeeded,
+        ..recorded("restart sim --dry-run").await
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -96,15 +105,16 @@ async fn timeout_ends_the_wait_for_a_running_change() {
 #[tokio::test(flavor = "multi_thread")]
 async fn errors_of_a_proxy_are_one_outage_within_the_timeout() {
     let requests = Arc::new(AtomicUsize::new(0));
+    let plan = succeeded_plan().await;
     let answer = move || {
         let status = match requests.fetch_add(1, Ordering::Relaxed) {
             1 => StatusCode::SERVICE_UNAVAILABLE,
             3 => StatusCode::OK,
             _ => StatusCode::BAD_GATEWAY,
         };
-        std::future::ready((status, Json(json!({ "state": "succeeded" }))))
+        std::future::ready((status, Json(plan.clone())))
     };
-    let ctl = client_of(Router::new().fallback(answer)).await;
+    let ctl = Ctl::of_stand_in(Router::new().fallback(answer)).await;
 
     let printed = ctl.expect(0, "plan show 1 --wait").await;
     assert_eq!(printed.matches(AWAY).count(), 1, "{printed}");
@@ -116,21 +126,29 @@ async fn errors_of_a_proxy_are_one_outage_within_the_timeout() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn request_that_may_have_worked_is_not_reported_as_failed() {
-    let accept = || std::future::ready(Json(json!({ "id": "1", "state": "running" })));
+    let accept = Json(ChangeResponse {
+        state: ChangeState::Running,
+        ..recorded(PROMOTE).await
+    });
     let lose = || std::future::ready(StatusCode::BAD_GATEWAY);
     // All other requests get 404, as from a proxy that has dropped its route.
     let proxy = Router::new()
         .route("/api/v1/changes/1/approve", post(accept))
         .route("/api/v1/changes/2/approve", post(lose))
         .route("/api/v1/plans/2/approve", post(lose));
-    let ctl = client_of(proxy).await;
+    let ctl = Ctl::of_stand_in(proxy).await;
     for line in ["approve 1 --wait", "approve 2", "plan approve 2"] {
         ctl.expect(5, line).await;
     }
 }
 
 /// Responds with these statuses in turn, and counts its calls. 503 is that of a standby.
-fn in_turn(statuses: &'static [u16], calls: &Arc<AtomicUsize>) -> MethodRouter {
+fn in_turn(
+    statuses: &'static [u16],
+    response: &impl Serialize,
+    calls: &Arc<AtomicUsize>,
+) -> MethodRouter {
+    let response = json!(response);
     let calls = Arc::clone(calls);
     post(move || {
         let status = statuses[calls.fetch_add(1, Ordering::Relaxed)];
@@ -141,7 +159,7 @@ fn in_turn(statuses: &'static [u16], calls: &Arc<AtomicUsize>) -> MethodRouter {
                 "standby".to_owned(),
                 String::new()
             )),
-            _ => json!({ "id": "1", "cluster": "sim" }),
+            _ => response.clone(),
         };
         std::future::ready((StatusCode::from_u16(status).unwrap(), Json(body)))
     })
@@ -149,36 +167,48 @@ fn in_turn(statuses: &'static [u16], calls: &Arc<AtomicUsize>) -> MethodRouter {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failover_repeats_previews_changes_and_plans() {
+    let preview: Preview = recorded("promote sim n4 --dry-run").await;
+    let change: ChangeResponse = recorded(PROMOTE).await;
+    let accepted = AcceptedChange {
+        id: change.id.clone(),
+        state: ChangeState::Queued,
+    };
+    let plan = succeeded_plan().await;
     let [previews, changes, plans] = [(); 3].map(|()| Arc::new(AtomicUsize::new(0)));
     let proxy = Router::new()
         .route(
             "/api/v1/clusters/sim/preview",
-            in_turn(&[502, 503, 200], &previews),
+            in_turn(&[502, 503, 200], &preview, &previews),
         )
         .route(
             "/api/v1/clusters/sim/changes",
-            in_turn(&[502, 503, 200], &changes),
+            in_turn(&[502, 503, 200], &accepted, &changes),
         )
         // The first is the preview.
         .route(
             "/api/v1/clusters/sim/plans",
-            in_turn(&[200, 503, 502, 200], &plans),
+            in_turn(&[200, 503, 502, 200], &plan, &plans),
         )
-        .fallback(|| std::future::ready(Json(json!({ "state": "succeeded" }))));
-    let ctl = client_of(proxy).await;
+        .route("/api/v1/changes/{id}", get(Json(change)))
+        .route("/api/v1/plans/1", get(Json(plan)));
+    let ctl = Ctl::of_stand_in(proxy).await;
     ctl.expect(0, PROMOTE).await;
     ctl.expect(0, "restart sim --reason x --yes --wait").await;
-    let calls = [previews, changes, plans].map(|it| it.load(Ordering::Relaxed));
+    let calls = [previews, changes, plans].map(|count| count.load(Ordering::Relaxed));
     assert_eq!(calls, [3, 3, 4]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn request_that_cannot_be_withdrawn_names_its_end() {
-    let queue = || std::future::ready(Json(json!({ "id": "1", "state": "waiting" })));
+    let queue = Json(MaintenanceResponse {
+        id: "1".to_owned(),
+        state: MaintenanceState::Waiting,
+        ..recorded("maintenance start sim n2 --reason x").await
+    });
     let proxy = Router::new()
         .route("/api/v1/maintenance", post(queue))
         .fallback(|| std::future::ready(StatusCode::BAD_GATEWAY));
-    let ctl = client_of(proxy).await;
+    let ctl = Ctl::of_stand_in(proxy).await;
     let start = "maintenance start sim n2 --reason x --wait --timeout 1s";
     let printed = ctl.expect(6, start).await;
     assert!(printed.contains("maintenance end 1 --confirm"), "{printed}");

@@ -39,11 +39,10 @@ async fn rejects_bidi_and_control_characters_in_text() {
         .break_glass_link(&actor, "away \u{202e}")
         .await;
     assert_eq!(emergency.unwrap_err().problem().status, 400);
-    let erased = (None, Some("admin"));
     let erased = console
         .control
         .audit_administration
-        .erase(&actor, erased, "asked \u{202e}")
+        .erase(&actor, None, Some("admin"), "asked \u{202e}")
         .await;
     assert_eq!(erased.unwrap_err().problem().status, 400);
 }

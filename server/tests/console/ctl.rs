@@ -3,8 +3,8 @@
 use std::process::Stdio;
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{CLUSTER, Running};
-use quorate_test_support::wait;
 use serde_json::Value;
 use tokio::process::{Child, Command};
 
@@ -35,6 +35,14 @@ impl Ctl {
             address: address.to_owned(),
             token: "qt_unchecked".to_owned(),
         }
+    }
+
+    /// A client of `proxy`, which stands in for Quorate.
+    pub async fn of_stand_in(proxy: axum::Router) -> Self {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(async move { axum::serve(listener, proxy).await });
+        Self::at(&address)
     }
 
     /// The child's stdin is the keyboard, and its stdout the screen.
@@ -88,8 +96,12 @@ impl Ctl {
 
     pub async fn issue(&self, code: &str) -> Option<Value> {
         let view = self.json(&format!("show {CLUSTER}")).await;
-        let mut issues = view["issues"].as_array().unwrap().iter();
-        issues.find(|it| it["code"] == code).cloned()
+        view["issues"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|issue| issue["code"] == code)
+            .cloned()
     }
 
     /// The commands of the next steps of an issue, once it is open.
@@ -100,7 +112,7 @@ impl Ctl {
         .await;
         let issue = self.issue(code).await.unwrap();
         let steps = issue["next_steps"].as_array().unwrap().iter();
-        let commands = steps.filter_map(|it| it["command"].as_str());
+        let commands = steps.filter_map(|step| step["command"].as_str());
         commands.map(str::to_owned).collect()
     }
 }

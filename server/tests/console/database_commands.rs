@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Stdio};
 
-use quorate_test_support::{ports, postgres::PostgresServer};
+use quorate_test_base::{ports, postgres::PostgresServer};
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -50,11 +50,13 @@ impl Installation {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn move_names_each_obstacle_and_then_works() {
-    let (site, server) = (Installation::new(), PostgresServer::shared());
+    let site = Installation::new();
+    let server = PostgresServer::shared();
     site.expect(0, "user add grace", "grace").await;
     site.expect(2, "database move", "no [database] table").await;
 
-    let (database, url_file) = (server.create_database(), site.path("url"));
+    let database = server.create_database();
+    let url_file = site.path("url");
     let url = format!("postgres://nobody:hunter2@127.0.0.1:{}/x", server.port);
     fs::write(&url_file, url).unwrap();
     site.use_database(&url_file);
@@ -110,7 +112,7 @@ async fn commands_create_no_sqlite_while_postgresql_is_down() {
             .await;
     }
     let files = fs::read_dir(site.path("data")).unwrap();
-    let mut names: Vec<_> = files.map(|it| it.unwrap().file_name()).collect();
+    let mut names: Vec<_> = files.map(|entry| entry.unwrap().file_name()).collect();
     names.sort();
     assert_eq!(names, ["disk-reserve", "postgresql"]);
 }
@@ -122,5 +124,5 @@ fn schedule_needs_a_storage_with_postgresql() {
     let parse = |text: &str| quorate::configuration::Configuration::parse(text, []).map(|_| ());
     parse(text).unwrap();
     let error = parse(&format!("{text}[database]\nurl_file = \"/run/url\"\n")).unwrap_err();
-    assert!(error.problems[0].contains("has no storage"), "{error}");
+    assert!(error.messages[0].contains("has no storage"), "{error}");
 }

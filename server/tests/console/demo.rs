@@ -9,8 +9,8 @@ use std::{
 };
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{self, Form as _};
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 struct Demo {
@@ -74,7 +74,10 @@ impl Demo {
 
     /// The words of each node's line: name, zone, address, `pid`, process ID, and perhaps `spare`.
     fn nodes(&self) -> Vec<Vec<String>> {
-        let lines = self.welcome.lines().filter(|it| it.starts_with("node-"));
+        let lines = self
+            .welcome
+            .lines()
+            .filter(|line| line.starts_with("node-"));
         lines
             .map(|line| line.split_whitespace().map(str::to_owned).collect())
             .collect()
@@ -169,8 +172,10 @@ impl Administrator {
 
 /// The position of the step for which the plan waits for a person.
 fn manual_step(plan: &Value) -> Option<usize> {
-    let mut steps = plan["steps"].as_array()?.iter();
-    steps.position(|step| plan["state"] == "waiting" && step["state"] == "current")
+    plan["steps"]
+        .as_array()?
+        .iter()
+        .position(|step| plan["state"] == "waiting" && step["state"] == "current")
 }
 
 fn paste(command: &str) {
@@ -203,7 +208,9 @@ async fn demo_prints_link_and_stops_all_nodes() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("demo");
     let mut demo = Demo::start(&data);
-    let (address, link, nodes) = (demo.address(), demo.link(), demo.nodes());
+    let address = demo.address();
+    let link = demo.link();
+    let nodes = demo.nodes();
     assert!(address.starts_with("http://127.0.0.1:"), "{address}");
     assert_eq!(demo.welcome.matches(&address).count(), 1);
     assert_eq!(nodes.len(), 5);
@@ -262,7 +269,8 @@ async fn demo_replaces_member_with_shown_commands() {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("it's a demo");
     let demo = Demo::start(&data);
-    let (address, nodes) = (demo.address(), demo.nodes());
+    let address = demo.address();
+    let nodes = demo.nodes();
     let spare = demo.printed("the spare node ").rsplit(' ').next().unwrap();
     assert_eq!(spare, nodes[4][2]);
     // A spare that runs would need no command.
@@ -298,11 +306,18 @@ async fn demo_has_zones_policy_and_stored_snapshot() {
     )
     .await;
 
-    let zones: Vec<String> = demo.nodes().into_iter().map(|it| it[1].clone()).collect();
+    let zones: Vec<String> = demo
+        .nodes()
+        .into_iter()
+        .map(|node| node[1].clone())
+        .collect();
     assert_eq!(zones, ["zone-a", "zone-b", "zone-c", "zone-a", "zone-b"]);
     let members = view["members"].as_array().unwrap();
     for node in &demo.nodes()[..4] {
-        let member = members.iter().find(|it| it["id"] == node[0]).unwrap();
+        let member = members
+            .iter()
+            .find(|member| member["id"] == node[0])
+            .unwrap();
         assert_eq!(member["zone"], node[1]);
     }
     let snapshots = administrator.get("snapshots").await;
@@ -359,7 +374,8 @@ mod full {
         let folder = tempfile::tempdir().unwrap();
         let data = folder.path().join("demo");
         let demo = Demo::start(&data);
-        let (address, nodes) = (demo.address(), demo.nodes());
+        let address = demo.address();
+        let nodes = demo.nodes();
 
         let goal = json!({ "goal": "restart" });
         let pasted = Administrator::of(address, &data).run_plan(goal).await;

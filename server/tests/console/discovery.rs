@@ -7,8 +7,9 @@ use std::{
 };
 
 use quorate_demo::supervisor::{Demo, Options};
+use quorate_test_base::wait;
 use quorate_test_console::console;
-use quorate_test_support::{relay::Relay, wait};
+use quorate_test_support::relay::Relay;
 use serde_json::Value;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -87,10 +88,8 @@ impl Drop for Serving {
 #[tokio::test(flavor = "multi_thread")]
 async fn restart_with_dead_seed_uses_saved_addresses() {
     let folder = tempfile::tempdir().unwrap();
-    let (data, config) = (
-        folder.path().join("data"),
-        folder.path().join("quorate.toml"),
-    );
+    let data = folder.path().join("data");
+    let config = folder.path().join("quorate.toml");
     let demo = Demo::start(Options {
         data: folder.path().join("nodes"),
         voters: 3,

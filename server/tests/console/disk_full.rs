@@ -7,8 +7,8 @@ use std::{
 };
 
 use quorate_model::{AccessRole, IssueCode, PolicyMode, Source};
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, cookie};
-use quorate_test_support::wait;
 
 use crate::{
     audit_log_replaced::change,
@@ -124,7 +124,8 @@ mod needs_root {
             .sign_in
             .break_glass_link(&actor, "disk full")
             .await;
-        let (link, source) = (link.unwrap(), Source::default());
+        let link = link.unwrap();
+        let source = Source::default();
         let entered = console.control.sign_in.by_break_glass(&link, &source).await;
         assert!(entered.is_ok(), "{entered:?}");
         let revoked = console
@@ -151,16 +152,16 @@ mod needs_root {
             "{output}"
         );
         assert_eq!(console.cluster.sent().len(), sent);
-        let problems = console.control.monitor.problems(&actor);
+        let issues = console.control.monitor.issues(&actor);
         let code = IssueCode::DiskFull;
-        let found = problems.iter().find(|(_, it)| it.code == code);
-        let hint = found.and_then(|(_, it)| it.hint.clone()).unwrap();
+        let found = issues.iter().find(|(_, issue)| issue.code == code);
+        let hint = found.and_then(|(_, issue)| issue.hint.clone()).unwrap();
         assert!(hint.contains("Free 24 MB"), "{hint}");
 
         std::fs::remove_file(filling).unwrap();
         wait::until("there is a reserve again", wait::DEFAULT, async || {
-            let problems = console.control.monitor.problems(&actor);
-            problems.iter().all(|(_, it)| it.code != code)
+            let issues = console.control.monitor.issues(&actor);
+            issues.iter().all(|(_, issue)| issue.code != code)
         })
         .await;
         let token = console.token(AccessRole::Admin).await;

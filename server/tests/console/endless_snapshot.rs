@@ -9,8 +9,9 @@ use axum::{
 };
 use bytes::Bytes;
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{client, json as body_of};
-use quorate_test_support::{etcd::with_grpc, wait};
+use quorate_test_support::etcd::with_grpc;
 use serde_json::{Value, json};
 
 use crate::program::{ADMIN, Program, Site};
@@ -117,7 +118,9 @@ async fn endless_snapshot_leaves_no_file() {
     let program = site.start("true").await;
     assert_eq!(files(&snapshots), [0_u64; 0], "removed at start");
     let id = take_snapshot(&program, &token).await;
-    let (http, mut change, mut most) = (client(), Value::Null, 0);
+    let http = client();
+    let mut change = Value::Null;
+    let mut most = 0;
     wait::until("the end of the change", wait::DEFAULT, async || {
         most = most.max(files(&snapshots).iter().sum());
         let answer = http.get(format!("{}/api/v1/changes/{id}", program.address));

@@ -1,7 +1,7 @@
 //! Erases a person from the audit log through the page: preview, step-up, confirmation. Also shows failures
-//! of the log itself in the list of problems.
+//! of the log itself in the list of issues.
 
-use quorate_model::AccessRole;
+use quorate_model::{AccessRole, audit::AuditAction};
 use quorate_test_console::console::{Form as _, Running, cookie, json};
 
 use crate::step_up::{audit_entries_of, location};
@@ -58,7 +58,7 @@ async fn erasure_requires_preview_and_step_up() {
     assert_eq!(erased.len(), 1);
     assert_eq!(erased[0].reason.as_deref(), Some("letter 7"));
     let created = audit_entries_of(&console, "account_created").await;
-    assert!(created.iter().all(|it| !it.text.contains("carlotta")));
+    assert!(created.iter().all(|entry| !entry.text.contains("carlotta")));
 
     // Nobody is left to erase, and the response's URL contains no name.
     let session = cookie(&proved);
@@ -74,10 +74,13 @@ async fn fill_up(console: &Running) {
     for length in [1_500, 1] {
         let mut full = false;
         for number in 0..200 {
-            let (action, text) = (format!("filling_{number}"), "x".repeat(length));
+            let text = "x".repeat(length);
             let mut source = control.access.command_line_operator().source;
             source.peer = Some(format!("peer {number}"));
-            let refused = control.access.record_refusal(&action, &text, &source).await;
+            let refused = control
+                .access
+                .record_refusal(AuditAction::CrossSite, &text, &source)
+                .await;
             full = refused.is_err();
             if full {
                 break;
@@ -93,20 +96,18 @@ mod sqlite {
     #[tokio::test(flavor = "multi_thread")]
     async fn unwritable_log_is_reported_with_reason_for_auditors() {
         let console = Running::start().await;
-        let (viewer, auditor) = (
-            console.token(AccessRole::Viewer).await,
-            console.token(AccessRole::Auditor).await,
-        );
+        let viewer = console.token(AccessRole::Viewer).await;
+        let auditor = console.token(AccessRole::Auditor).await;
         let own = async |token: &str| {
             let request = console.get("/api/v1/issues").bearer_auth(token);
             let list = json(request.send().await.unwrap()).await;
             let items = list["items"].as_array().unwrap().clone();
-            items.into_iter().find(|it| it["cluster"].is_null())
+            items.into_iter().find(|item| item["cluster"].is_null())
         };
         assert_eq!(own(&auditor).await, None);
         fill_up(&console).await;
-        let (seen_by_viewer, seen_by_auditor) =
-            (own(&viewer).await.unwrap(), own(&auditor).await.unwrap());
+        let seen_by_viewer = own(&viewer).await.unwrap();
+        let seen_by_auditor = own(&auditor).await.unwrap();
         for problem in [&seen_by_viewer, &seen_by_auditor] {
             assert_eq!(problem["code"], "audit-refuses", "{problem}");
             assert_eq!(problem["severity"], "critical");

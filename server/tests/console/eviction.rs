@@ -2,8 +2,8 @@
 
 use quorate_model::AccessRole;
 use quorate_simulated::Fault;
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, json};
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 use crate::ctl::Ctl;
@@ -49,7 +49,8 @@ async fn eviction_waits_while_another_voter_is_away() {
     let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
     let ask = async |review: &Value| denial(&console, &ctl, review, "10s").await;
     let dry_runs = |pod: &str| {
-        let (mut by_request, mut by_option) = (review(pod), review(pod));
+        let mut by_request = review(pod);
+        let mut by_option = review(pod);
         by_request["request"]["dryRun"] = json!(true);
         by_option["request"]["object"]["deleteOptions"]["dryRun"] = json!(["All"]);
         [by_request, by_option]
@@ -94,7 +95,8 @@ async fn with_kept_grant() -> (Running, Ctl) {
     console.cluster.carry_out();
     wait::until("the grant", wait::DEFAULT, async || {
         let open = ctl.open_maintenance().await;
-        open.iter().any(|it| it["state"] == "ending")
+        open.iter()
+            .any(|maintenance| maintenance["state"] == "ending")
     })
     .await;
     (console, ctl)

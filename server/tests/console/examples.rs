@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use quorate_model::{
     AccessRole, Expect, Goal, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget, PlanRequest,
 };
+use quorate_test_base::wait;
 use quorate_test_console::console::{CLUSTER, Running};
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 /// The parts of a request.
@@ -318,10 +318,8 @@ async fn victim(console: &Running, what: &str, unique: &str) -> String {
 async fn token_to_revoke(console: &Running, unique: &str) -> String {
     let actor = console.control.access.command_line_operator();
     let life = std::time::Duration::from_secs(60);
-    let (name, grants) = (
-        format!("revoked-{unique}"),
-        quorate_control::everywhere(&[AccessRole::Viewer]),
-    );
+    let name = format!("revoked-{unique}");
+    let grants = quorate_control::everywhere(&[AccessRole::Viewer]);
     console
         .control
         .accounts

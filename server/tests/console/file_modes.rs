@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{client, json as body_of};
-use quorate_test_support::wait;
 use serde_json::json;
 
 use crate::program::{ADMIN, Site};
@@ -58,11 +58,10 @@ async fn created_files_are_private_with_open_umask() {
             "{name} in {modes:?}"
         );
     }
-    assert!(
-        modes
-            .iter()
-            .any(|(path, _)| path.extension().is_some_and(|it| it == "snap"))
-    );
+    assert!(modes.iter().any(|(path, _)| {
+        path.extension()
+            .is_some_and(|extension| extension == "snap")
+    }));
     // Log collectors of the same group read it.
     use std::os::unix::fs::PermissionsExt as _;
     let mode = std::fs::metadata(&copy).unwrap().permissions().mode();

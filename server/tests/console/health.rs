@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{CLUSTER, Events, Running};
-use quorate_test_support::wait;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unauthenticated_health_hides_cluster_details() {
@@ -94,7 +94,8 @@ async fn readiness_probe_runs_once_a_second() {
     let console = Running::start().await;
     let wal = console.data.path().join("data/quorate.db-wal");
     let changed = || std::fs::metadata(&wal).unwrap().modified().unwrap();
-    let (began, mut times) = (Instant::now(), std::collections::BTreeSet::new());
+    let began = Instant::now();
+    let mut times = std::collections::BTreeSet::new();
     for _ in 0..200 {
         assert_eq!(console.get("/readyz").send().await.unwrap().status(), 200);
         times.insert(changed());

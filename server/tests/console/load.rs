@@ -188,7 +188,8 @@ async fn administrate(
 async fn audit_log(site: &Site) -> (u64, u64) {
     let control = Control::offline(site.data()).await.unwrap();
     let actor = control.access.command_line_operator();
-    let (mut last, mut bytes) = (0, 0);
+    let mut last = 0;
+    let mut bytes = 0;
     loop {
         let page = control
             .audit_log
@@ -217,7 +218,8 @@ async fn round(
     let program = site.start("true").await;
     let http = program.known_browser(ADMIN).await;
     let before = audit_log(&site).await;
-    let (attackers, answers) = (attackers(), Arc::new(AtomicU64::new(0)));
+    let attackers = attackers();
+    let answers = Arc::new(AtomicU64::new(0));
     let console = program.address.strip_prefix("http://").unwrap();
     for (address, requests) in senders(&token) {
         attackers.spawn(send(
@@ -237,7 +239,8 @@ async fn round(
     worst.answers = answers.load(Ordering::Relaxed);
     drop(program);
     let after = audit_log(&site).await;
-    let (entries, bytes) = (after.0 - before.0, after.1 - before.1);
+    let entries = after.0 - before.0;
+    let bytes = after.1 - before.1;
     eprintln!("{name}: {worst:?}; {entries} audit entries, {bytes} bytes");
     assert_eq!(worst.failures, [""; 0]);
     assert!(worst.answers > MIN_ANSWERS, "nothing was attacked");

@@ -44,6 +44,7 @@ mod malformed_requests;
 mod monitoring;
 mod notifications;
 mod oidc;
+mod older_client;
 mod open_connections;
 mod openapi;
 mod openziti;

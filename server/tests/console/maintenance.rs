@@ -5,9 +5,9 @@ use std::{net::Ipv4Addr, time::Duration};
 
 use quorate::configuration::Listen;
 use quorate_model::{AccessRole, HostAliases};
-use quorate_simulated::Cluster;
-use quorate_test_console::console::Running;
-use quorate_test_support::{ports, wait};
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::{ports, wait};
+use quorate_test_console::console::{ConsoleParts, Running};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::ctl::{Ctl, exits_with, printed_command};
@@ -52,7 +52,10 @@ async fn maintenance_exit_code_is_the_answer() {
         ctl.expect(code, &format!("maintenance {arguments}")).await;
     }
     let open = ctl.open_maintenance().await;
-    let states: Vec<_> = open.iter().map(|it| it["state"].as_str()).collect();
+    let states: Vec<_> = open
+        .iter()
+        .map(|maintenance| maintenance["state"].as_str())
+        .collect();
     assert_eq!(states, [Some("active")]);
     let shown = ctl.expect(0, "show sim").await;
     let id = open[0]["id"].as_str().unwrap();
@@ -96,7 +99,10 @@ async fn maintainer_can_change_nothing_else() {
 #[tokio::test(flavor = "multi_thread")]
 async fn small_cluster_refuses_at_once_and_names_force() {
     for voters in [1, 2] {
-        let parts = (tempfile::tempdir().unwrap(), Cluster::healthy(voters, 0));
+        let parts = ConsoleParts {
+            data: tempfile::tempdir().unwrap(),
+            cluster: SimulatedCluster::healthy(voters, 0),
+        };
         let (_console, ctl, admin) = with_users(Running::on(parts, |_| {}).await).await;
         let start = format!("maintenance start sim n{voters} --reason x");
         let refusal = ctl.expect(3, &format!("{start} --wait")).await;
@@ -144,7 +150,8 @@ async fn run_succeeds_if_restart_follows_lost_connection() {
     ));
     wait::until("the command has ended", wait::DEFAULT, async || {
         let open = ctl.open_maintenance().await;
-        open.iter().any(|it| it["state"] == "ending")
+        open.iter()
+            .any(|maintenance| maintenance["state"] == "ending")
     })
     .await;
     console.cluster.restart("n2");

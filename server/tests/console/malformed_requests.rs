@@ -90,11 +90,10 @@ async fn refuses_deeply_nested_json() {
 #[tokio::test(flavor = "multi_thread")]
 async fn viewer_requests_do_not_multiply_cluster_polls() {
     let console = Running::start().await;
-    let (cookie, token) = (
-        console.session(AccessRole::Viewer).await,
-        console.token(AccessRole::Viewer).await,
-    );
-    let (before, began) = (console.cluster.poll_count(), std::time::Instant::now());
+    let cookie = console.session(AccessRole::Viewer).await;
+    let token = console.token(AccessRole::Viewer).await;
+    let before = console.cluster.poll_count();
+    let began = std::time::Instant::now();
     for _ in 0..5 {
         let asking = (0..40).map(|number| {
             let request = match number % 2 {

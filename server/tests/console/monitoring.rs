@@ -4,8 +4,8 @@
 use std::{collections::BTreeSet, path::Path, process::Command};
 
 use quorate_model::AccessRole;
+use quorate_test_base::{tools, wait};
 use quorate_test_console::console::Running;
-use quorate_test_support::{tools, wait};
 
 const ALERTS: &str = include_str!("../../../packaging/prometheus-alerts.yml");
 const DASHBOARD: &str = include_str!("../../../packaging/grafana-dashboard.json");

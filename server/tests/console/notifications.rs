@@ -14,8 +14,8 @@ use axum::{
 use quorate::{configuration::Configuration, console::notifications::receivers};
 use quorate_domain::approval::Rule;
 use quorate_model::{AccessRole, ClusterSelector, Verb};
+use quorate_test_base::{tools, wait};
 use quorate_test_console::console::{CLUSTER, Running, client, json};
-use quorate_test_support::{tools, wait};
 use serde_json::Value;
 use url::Url;
 
@@ -220,7 +220,11 @@ impl Alertmanager {
             .send()
             .await;
         let alerts = json(alerts.unwrap()).await;
-        let labels = alerts.as_array().unwrap().iter().map(|it| &it["labels"]);
+        let labels = alerts
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|alert| &alert["labels"]);
         let labels = labels.filter(|labels| labels["member"] == member);
         labels.cloned().collect()
     }

@@ -1,19 +1,21 @@
-//! The OpenAPI description matches the routes, their parameters and their responses. `real/api_fuzzing` also
+//! The OpenAPI description matches the routes, their parameters and their responses. `full/api_fuzzing` also
 //! compares the bodies with their schemas.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::LazyLock};
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, json};
-use quorate_test_support::wait;
 use reqwest::{RequestBuilder, Response};
 use serde_json::Value;
 
 use crate::examples::{self, ExistingIds};
 
+static DOCUMENT: LazyLock<Value> = LazyLock::new(quorate_api::openapi::document);
+
 #[test]
 fn openapi_and_routes_match() {
-    let document = quorate::http::rest::document();
+    let document = &*DOCUMENT;
     let described: BTreeSet<(String, String)> = document["paths"]
         .as_object()
         .unwrap()
@@ -32,7 +34,7 @@ fn openapi_and_routes_match() {
 
 #[test]
 fn every_openapi_reference_resolves() {
-    let document = quorate::http::rest::document();
+    let document = &*DOCUMENT;
     let text = document.to_string();
     let references = text
         .split("\"$ref\":\"#")
@@ -46,14 +48,14 @@ fn every_openapi_reference_resolves() {
 
 /// The description of a route below `/api/v1`.
 fn operation(method: &str, route: &str) -> Value {
-    quorate::http::rest::document()["paths"][route][method.to_lowercase()].clone()
+    DOCUMENT["paths"][route][method.to_lowercase()].clone()
 }
 
 /// The names of an operation's parameters in the path or in the query.
 fn parameters(operation: &Value, location: &str) -> BTreeSet<String> {
     let all = operation["parameters"].as_array().into_iter().flatten();
-    all.filter(|it| it["in"] == location)
-        .map(|it| it["name"].as_str().unwrap().to_owned())
+    all.filter(|parameter| parameter["in"] == location)
+        .map(|parameter| parameter["name"].as_str().unwrap().to_owned())
         .collect()
 }
 
@@ -62,7 +64,7 @@ fn openapi_describes_every_path_parameter() {
     for (method, route) in quorate::http::rest::listed() {
         let routed: BTreeSet<String> = route
             .split('/')
-            .filter_map(|it| Some(it.strip_prefix('{')?.strip_suffix('}')?.to_owned()))
+            .filter_map(|segment| Some(segment.strip_prefix('{')?.strip_suffix('}')?.to_owned()))
             .collect();
         let described = parameters(&operation(method, route), "path");
         assert_eq!(described, routed, "{method} {route}");
@@ -72,7 +74,13 @@ fn openapi_describes_every_path_parameter() {
 /// The address of a route with this name or ID for each of its parameters.
 fn path_with(route: &str, value: &str) -> String {
     let segments = route.split('/');
-    let segments = segments.map(|it| if it.starts_with('{') { value } else { it });
+    let segments = segments.map(|segment| {
+        if segment.starts_with('{') {
+            value
+        } else {
+            segment
+        }
+    });
     format!("/api/v1{}", segments.collect::<Vec<_>>().join("/"))
 }
 
@@ -81,14 +89,18 @@ async fn openapi_describes_every_query_parameter() {
     let console = Running::start().await;
     let token = console.token(AccessRole::Admin).await;
     for (method, route) in quorate::http::rest::listed() {
-        // A route that reads its query refuses an unknown parameter, and lists the known ones.
+        // Each route refuses an unknown parameter, and lists the known ones.
         let request = console.call(method, &format!("{}?unknown=1", path_with(route, "none")));
         let problem = json(request.bearer_auth(&token).send().await.unwrap()).await;
+        assert!(
+            problem["status"] == 400 || route == "/openapi.json",
+            "{method} {route}"
+        );
         let hint = problem["hint"].as_str().unwrap_or_default();
         let known: BTreeSet<String> = hint
-            .strip_prefix("Known parameters are: ")
-            .into_iter()
-            .flat_map(|list| list.trim_end_matches('.').split(", "))
+            .split('`')
+            .skip(1)
+            .step_by(2)
             .map(str::to_owned)
             .collect();
         let described = parameters(&operation(method, route), "query");
@@ -115,10 +127,10 @@ async fn assert_described(method: &str, route: &str, response: Response) {
     let mut described = operation(method, route)["responses"][status.as_str()].clone();
     assert!(described.is_object(), "{method} {route}: {status}");
     if described["$ref"].is_string() {
-        described = quorate::http::rest::document()["components"]["responses"]["Problem"].clone();
+        described = DOCUMENT["components"]["responses"]["Problem"].clone();
     }
     let media_type = response.headers().get("content-type");
-    let media_type = media_type.and_then(|it| it.to_str().unwrap().split(';').next());
+    let media_type = media_type.and_then(|header| header.to_str().unwrap().split(';').next());
     let is_described = match media_type {
         Some(media_type) => described["content"][media_type].is_object(),
         None => described["content"].is_null(),
@@ -165,9 +177,8 @@ async fn openapi_describes_statuses_and_media_types() {
 async fn openapi_describes_every_export_format() {
     let console = Running::start().await;
     let token = console.token(AccessRole::Admin).await;
-    let export = operation("POST", "/audit/exports");
-    let fields = &export["requestBody"]["content"]["application/json"]["schema"]["properties"];
-    for format in fields["format"]["enum"].as_array().unwrap() {
+    let formats = &DOCUMENT["components"]["schemas"]["ExportFormat"]["enum"];
+    for format in formats.as_array().unwrap() {
         let request = console.call("POST", "/api/v1/audit/exports");
         let request = request.json(&serde_json::json!({ "format": format }));
         let response = request.bearer_auth(&token).send().await.unwrap();
@@ -178,7 +189,7 @@ async fn openapi_describes_every_export_format() {
 
 /// Collects fields of `value` that the schema with this name lacks.
 fn undescribed(name: &str, value: &Value, wrong: &mut Vec<String>) {
-    let document = quorate::http::rest::document();
+    let document = &*DOCUMENT;
     let schema = document["components"]["schemas"][name]["properties"].clone();
     let fields = value
         .as_object()

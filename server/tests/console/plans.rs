@@ -4,8 +4,8 @@ use std::path::Path;
 
 use quorate_domain::approval::Rule;
 use quorate_model::{AccessRole, ClusterSelector, Verb};
+use quorate_test_base::wait;
 use quorate_test_console::console::Running;
-use quorate_test_support::wait;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 
@@ -84,7 +84,10 @@ async fn printed_command_replaces_dead_voter() {
         assert_eq!(printed.matches(&line).count(), 1, "{printed}");
     }
     let members = console.cluster.members().into_iter();
-    let voters: Vec<String> = members.filter(|it| it.1).map(|it| it.0).collect();
+    let voters: Vec<String> = members
+        .filter(|member| member.1)
+        .map(|member| member.0)
+        .collect();
     assert_eq!(voters, ["n1", "n2", "n5"]);
 }
 

@@ -1,10 +1,10 @@
 //! Policies through the command line, on a simulated cluster with the voters n1 to n3 and the learner n4.
 
-use quorate::console::Settings;
+use quorate::console::ConsoleSettings;
 use quorate_domain::approval::Rule;
 use quorate_model::{AccessRole, ClusterSelector, Policy, PolicyMode, Verb};
+use quorate_test_base::wait;
 use quorate_test_console::console::Running;
-use quorate_test_support::wait;
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Gives the cluster a policy that replaces a failed voter after one second.
-pub fn with_policy(mode: PolicyMode) -> impl Fn(&mut Settings) {
+pub fn with_policy(mode: PolicyMode) -> impl Fn(&mut ConsoleSettings) {
     move |settings| {
         settings.clusters[0].registration.policy = Some(Policy {
             replace_after_ms: 1_000,
@@ -26,7 +26,7 @@ pub fn with_policy(mode: PolicyMode) -> impl Fn(&mut Settings) {
 }
 
 /// Polls as often as for a cluster that is open on a screen.
-fn with_fast_policy(mode: PolicyMode) -> impl Fn(&mut Settings) {
+fn with_fast_policy(mode: PolicyMode) -> impl Fn(&mut ConsoleSettings) {
     move |settings| {
         with_policy(mode)(settings);
         let polling = &mut settings.clusters[0].polling;
@@ -40,7 +40,10 @@ async fn start(mode: PolicyMode) -> (Running, Ctl) {
 
 fn voters(console: &Running) -> Vec<String> {
     let members = console.cluster.members().into_iter();
-    members.filter(|it| it.1).map(|it| it.0).collect()
+    members
+        .filter(|member| member.1)
+        .map(|member| member.0)
+        .collect()
 }
 
 async fn until_policy(ctl: &Ctl, state: &str) {
@@ -54,8 +57,10 @@ async fn advised(ctl: &Ctl, words: &str) -> String {
     wait::until(words, wait::DEFAULT, async || {
         let issue = ctl.issue("policy-waits").await.unwrap_or_default();
         let steps = issue["next_steps"].as_array().into_iter().flatten();
-        let mut commands = steps.filter_map(|it| it["command"].as_str());
-        found = commands.find(|it| it.contains(words)).map(str::to_owned);
+        let mut commands = steps.filter_map(|step| step["command"].as_str());
+        found = commands
+            .find(|command| command.contains(words))
+            .map(str::to_owned);
         found.is_some()
     })
     .await;
@@ -171,7 +176,7 @@ async fn automatic_repair_is_notified_and_audited() {
     let log = ctl.json("audit --cluster sim").await;
     let entries = log["items"].as_array().unwrap();
     for action in ["plan_requested", "promote", "demote"] {
-        let first = entries.iter().find(|it| it["action"] == action);
+        let first = entries.iter().find(|entry| entry["action"] == action);
         assert_eq!(first.unwrap()["actor"]["means"], "policy", "{action}");
     }
     wait::until("the receiver is notified", wait::DEFAULT, async || {
@@ -195,8 +200,11 @@ async fn switch_blocks_repairs_across_a_restart() {
     console.cluster.kill("n3");
     wait::until("the leader has lost n3", wait::DEFAULT, async || {
         let view = ctl.json("show sim").await;
-        let mut members = view["members"].as_array().unwrap().iter();
-        members.any(|it| it["is_lost"] == true)
+        view["members"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|member| member["is_lost"] == true)
     })
     .await;
     let polls = console.cluster.poll_count();

@@ -9,8 +9,8 @@ use std::{
 
 use quorate_control::Control;
 use quorate_model::{AccessRole, AuthMethod, Grant, Secret, Source};
+use quorate_test_base::wait;
 use quorate_test_console::console::{Form as _, client, client_builder, cookie, json as body_of};
-use quorate_test_support::wait;
 use reqwest::{Client, Response, header::COOKIE};
 use serde_json::{Value, json};
 

@@ -1,21 +1,17 @@
 //! Recoveries through REST and the command line. The simulated cluster has no recovery, so it reports
 //! that it is OpenBao; the tests of `real` run the steps.
 
-use std::{fs, path::PathBuf, sync::Arc, time::Duration};
+use std::{fs, path::PathBuf};
 
-use async_trait::async_trait;
 use quorate::configuration::Configuration;
 use quorate_domain::approval::Rule;
-use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
-use quorate_model::{
-    AccessRole, ClusterSelector, Kind, MemberId, NodeProbe, Observation, Step, Verb,
-};
-use quorate_simulated::Cluster;
+use quorate_model::{AccessRole, ClusterSelector, Kind, NodeProbe, Verb};
+use quorate_simulated::{DriverHooks, SimulatedCluster};
+use quorate_test_base::wait;
 use quorate_test_console::{
-    console::{Running, json as body_of},
+    console::{ConsoleParts, Running, json as body_of},
     object_storage::new_identity,
 };
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
@@ -28,49 +24,21 @@ use crate::{
 
 const RECOVER: &str = "recover sim --from n3 --reason x";
 
-struct AsOpenbao {
-    simulated: Arc<dyn Driver>,
-    /// Receives the first snapshot before it is encrypted.
-    plain_file: PathBuf,
-}
-
-#[async_trait]
-impl Driver for AsOpenbao {
-    fn kind(&self) -> Kind {
-        Kind::Openbao
-    }
-
-    async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
-        let mut observation = self.simulated.poll(depth, deadline).await;
-        observation.kind = self.kind();
-        observation
-    }
-
-    async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
-        let applied = self.simulated.apply(step, target).await;
-        if !self.plain_file.exists() {
-            fs::copy(&target.file, &self.plain_file).unwrap();
-        }
-        applied
-    }
-
-    async fn confirm_replication(
-        &self,
-        members: &[MemberId],
-        deadline: Duration,
-    ) -> Option<Vec<MemberId>> {
-        self.simulated.confirm_replication(members, deadline).await
-    }
-
-    async fn diagnose(&self) -> Vec<Diagnosis> {
-        self.simulated.diagnose().await
-    }
-
-    async fn probe(&self, api_address: &str, _deadline: Duration) -> NodeProbe {
-        NodeProbe {
-            address: api_address.to_owned(),
-            ..NodeProbe::default()
-        }
+/// `plain_file` receives the first snapshot before it is encrypted. Probes find all nodes stopped.
+fn as_openbao(plain_file: PathBuf) -> DriverHooks {
+    DriverHooks {
+        after_poll: Box::new(|_, observation| observation.kind = Kind::Openbao),
+        after_apply: Box::new(move |target, _| {
+            if !plain_file.exists() {
+                fs::copy(&target.file, &plain_file).unwrap();
+            }
+        }),
+        after_probe: Box::new(|address, probe| {
+            *probe = NodeProbe {
+                address: address.to_owned(),
+                ..NodeProbe::default()
+            };
+        }),
     }
 }
 
@@ -101,17 +69,15 @@ impl Server {
         let file = folder.path().join("quorate.toml");
         fs::write(&file, text.replace("DIR", folder.path().to_str().unwrap())).unwrap();
         let configuration = Configuration::read(&file).unwrap();
-        let cluster = Cluster::healthy(3, 1);
+        let cluster = SimulatedCluster::healthy(3, 1);
         // A snapshot has one byte for each entry, so it exceeds the limit of other requests.
         cluster.write(2 * quorate_limits::REQUEST_BODY.most);
         let data = tempfile::tempdir().unwrap();
-        let console = Running::on((data, cluster), |settings| {
+        let driver = cluster.driver_with(as_openbao(folder.path().join("plain")));
+        let console = Running::on(ConsoleParts { data, cluster }, |settings| {
             let setup = &mut settings.clusters[0];
             setup.registration = configuration.clusters[0].registration.clone();
-            setup.driver = Arc::new(AsOpenbao {
-                simulated: Arc::clone(&setup.driver),
-                plain_file: folder.path().join("plain"),
-            });
+            setup.driver = driver;
             settings.approvals.rules = rules;
             settings.storage = configuration.storage;
             settings.schedules = configuration.schedules;
@@ -143,8 +109,12 @@ impl Server {
         }
         wait::until("no source is available", wait::DEFAULT, async || {
             let options = self.get("/clusters/sim/recovery").await;
-            let mut sources = options["sources"].as_array().unwrap().iter();
-            options["has_leader"] == false && sources.all(|it| it["is_available"] == false)
+            options["has_leader"] == false
+                && options["sources"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .all(|source| source["is_available"] == false)
         })
         .await;
     }
@@ -175,9 +145,13 @@ fn one_approval() -> Rule {
 /// Fails unless `printed` has each step, with its command in lines that can be pasted.
 fn assert_is_runbook(printed: &str, plan: &Value) {
     let steps = plan["steps"].as_array().unwrap();
-    assert!(steps.iter().any(|it| it["command"].is_string()), "{plan}");
+    assert!(
+        steps.iter().any(|step| step["command"].is_string()),
+        "{plan}"
+    );
     // Names of copies contain the time.
-    let without_digits = |text: &str| text.replace(|it: char| it.is_ascii_digit(), "");
+    let without_digits =
+        |text: &str| text.replace(|character: char| character.is_ascii_digit(), "");
     for step in steps {
         let text = step["text"].as_str().unwrap();
         assert!(printed.contains(text), "{text}: {printed}");
@@ -277,7 +251,8 @@ async fn requested_recovery_is_void_after_members_change() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn requested_recovery_is_void_if_it_would_be_refused_now() {
-    let returns: [fn(&Cluster, &str); 2] = [Cluster::revive, Cluster::seal];
+    let returns: [fn(&SimulatedCluster, &str); 2] =
+        [SimulatedCluster::revive, SimulatedCluster::seal];
     for come_back in returns {
         let server = Server::with_approvals(vec![one_approval()]).await;
         server.lose_all_members().await;
@@ -295,8 +270,11 @@ async fn requested_recovery_is_void_if_it_would_be_refused_now() {
         }
         wait::until("a new request is refused", wait::DEFAULT, async || {
             let preview = server.admin.json("recover sim --from n3 --dry-run").await;
-            let mut checks = preview["checks"].as_array().unwrap().iter();
-            checks.any(|check| check["code"] == "would-heal" && check["level"] == "refuse")
+            preview["checks"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .any(|check| check["code"] == "would-heal" && check["level"] == "refuse")
         })
         .await;
         let approver = Ctl::new(&server.console, AccessRole::Approver).await;
@@ -389,7 +367,8 @@ async fn terminal_starts_recovery_and_confirms_one_step() {
 #[tokio::test(flavor = "multi_thread")]
 async fn upload_accepts_only_the_awaited_snapshot() {
     let server = Server::start().await;
-    let (admin, id) = (&server.admin, server.take_snapshot().await);
+    let admin = &server.admin;
+    let id = server.take_snapshot().await;
     let upload = |file: &str| format!("upload-snapshot {id} {}", server.path(file));
     let refusal = admin.expect(1, &upload("plain")).await;
     assert!(refusal.contains("wrong-state"), "{refusal}");
@@ -398,8 +377,13 @@ async fn upload_accepts_only_the_awaited_snapshot() {
     admin.expect(0, recover).await;
     let upload_state = async || {
         let plan = server.newest_plan().await;
-        let mut steps = plan["steps"].as_array().unwrap().iter();
-        steps.find(|it| it["task"]["step"] == "upload").unwrap()["state"].clone()
+        plan["steps"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|step| step["task"]["step"] == "upload")
+            .unwrap()["state"]
+            .clone()
     };
     wait::until("the upload is due", wait::DEFAULT, async || {
         upload_state().await == "current"

@@ -14,7 +14,8 @@ const ATTEMPTS: usize = 3_000;
 
 fn size(data: &Path) -> u64 {
     let files = ["quorate-audit.db", "quorate-audit.db-wal"];
-    let sizes = files.map(|name| std::fs::metadata(data.join(name)).map_or(0, |it| it.len()));
+    let sizes =
+        files.map(|name| std::fs::metadata(data.join(name)).map_or(0, |metadata| metadata.len()));
     sizes.iter().sum()
 }
 
@@ -60,10 +61,10 @@ mod full {
             .await
             .unwrap()
             .items;
-        let by = |name: &'static str| entries.iter().filter(move |it| it.actor.name == name);
+        let by = |name: &'static str| entries.iter().filter(move |entry| entry.actor.name == name);
         assert_eq!(by("auditor-token").count(), 1);
         let summaries: Vec<_> = by("viewer-token")
-            .filter(|it| it.action == "refusals_summarized")
+            .filter(|entry| entry.action == "refusals_summarized")
             .collect();
         let [summary] = summaries.as_slice() else {
             panic!("one summary, not {}", summaries.len())

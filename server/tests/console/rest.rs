@@ -1,8 +1,8 @@
 //! REST: formats of lists and errors, and a change from preview to outcome.
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, json};
-use quorate_test_support::wait;
 use serde_json::{Value, json as body};
 
 struct Caller<'a> {
@@ -337,19 +337,24 @@ async fn activity_is_sorted_paged_and_filtered() {
     let mut first_page = Value::Null;
     wait::until("the election is reported", wait::DEFAULT, async || {
         first_page = activity("").await;
-        let mut events = first_page["items"].as_array().unwrap().iter();
-        events.any(|event| event["title"] == "n2 became leader of sim")
+        first_page["items"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|event| event["title"] == "n2 became leader of sim")
     })
     .await;
     let events = first_page["items"].as_array().unwrap();
     let number = |event: &Value| event["id"].as_u64().unwrap();
     assert!(events.iter().rev().is_sorted_by_key(number), "{first_page}");
     assert_eq!(first_page["next"], Value::Null);
-    let (newest, oldest) = (&events[0], events.last().unwrap());
+    let newest = &events[0];
+    let oldest = events.last().unwrap();
     assert_eq!(oldest["title"], "Quorate started");
 
     // The same result page by page; more events may have arrived since.
-    let (mut paged, mut after) = (Vec::new(), Some((number(newest) + 1).to_string()));
+    let mut paged = Vec::new();
+    let mut after = Some((number(newest) + 1).to_string());
     while let Some(cursor) = after {
         let page = activity(&format!("&limit=1&after={cursor}")).await;
         paged.extend(page["items"].as_array().unwrap().iter().cloned());

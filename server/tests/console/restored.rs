@@ -44,8 +44,8 @@ async fn restored_database_revives_no_access_and_blocks_changes() {
     account_with_password(&console, "admin-3").await;
     let stopped = console.stopped().await;
     let (data, backup) = (
-        stopped.0.path().join("data"),
-        stopped.0.path().join("backup.db"),
+        stopped.data.path().join("data"),
+        stopped.data.path().join("backup.db"),
     );
     std::fs::copy(data.join("quorate.db"), &backup).unwrap();
 
@@ -56,7 +56,7 @@ async fn restored_database_revives_no_access_and_blocks_changes() {
         .revoke_token(&machine, "leaked")
         .await
         .unwrap();
-    let disabled = control.accounts.disable(&machine, "admin-2", true);
+    let disabled = control.accounts.disable(&machine, "admin-2");
     disabled.await.unwrap();
     let grants =
         control
@@ -79,7 +79,10 @@ async fn restored_database_revives_no_access_and_blocks_changes() {
     assert!(can_sign_in(&console, "admin-1").await);
     assert!(!can_sign_in(&console, "admin-2").await);
     let accounts = console.control.accounts.list(&machine).await.unwrap();
-    let third = accounts.iter().find(|it| it.name == "admin-3").unwrap();
+    let third = accounts
+        .iter()
+        .find(|account| account.name == "admin-3")
+        .unwrap();
     assert_eq!(third.grants, everywhere(&[AccessRole::Viewer]));
     let page = console.get("/").header("cookie", &stale).send();
     assert_eq!(page.await.unwrap().status(), 303, "its session has ended");

@@ -7,8 +7,8 @@ use std::{
 };
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{self, Form as _, Running, cookie};
-use quorate_test_support::wait;
 use serde_json::json;
 use tracing_subscriber::{EnvFilter, fmt::MakeWriter};
 

@@ -6,8 +6,8 @@ use quorate_model::{
     AccessRole, Grant, Timestamp,
     audit::{Entry, Filter},
 };
+use quorate_test_base::wait;
 use quorate_test_console::console::{Events, Form as _, Running, cookie};
-use quorate_test_support::wait;
 use reqwest::{RequestBuilder, Response};
 
 const PASSWORD: &str = "correct-horse-battery-staple";
@@ -145,8 +145,7 @@ async fn https_cookie_has_host_prefix_and_is_deleted() {
         .post("/sign-out")
         .header("cookie", cookie(&response));
     let response = out.form(&[]).send().await.unwrap();
-    let mut removed = response.headers().get_all("set-cookie").iter();
-    assert!(removed.any(|set| {
+    assert!(response.headers().get_all("set-cookie").iter().any(|set| {
         set == "__Host-quorate=; Path=/; Max-Age=0; HttpOnly; SameSite=Lax; Secure"
     }));
 }
@@ -184,7 +183,7 @@ async fn disabling_account_ends_its_sessions_immediately() {
     console
         .control
         .accounts
-        .disable(&actor, "viewer", true)
+        .disable(&actor, "viewer")
         .await
         .unwrap();
     assert!(!is_signed_in(&console, &cookie).await);
@@ -306,7 +305,8 @@ async fn request_with_previous_id(
 
 /// Checks the response to a previous id, within and after the grace period.
 async fn assert_no_access(answer: Response) {
-    let (status, headers) = (answer.status(), answer.headers().clone());
+    let status = answer.status();
+    let headers = answer.headers().clone();
     let body = answer.text().await.unwrap();
     match status.as_u16() {
         307 => assert!(body.is_empty() && headers.get("set-cookie").is_none()),

@@ -4,11 +4,11 @@ use std::{path::Path, process::Command};
 
 use quorate::configuration::Configuration;
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::{
     console::{Form as _, Running, json},
     object_storage::store_snapshot,
 };
-use quorate_test_support::wait;
 
 const STORAGE: &str = "[[storage]]\nname = \"local\"\nurl = \"file:///srv/backups\"\n";
 const SCHEDULE: &str = "[[snapshots.schedules]]\nname = \"nightly\"\nclusters = [\"sim\"]\n\
@@ -18,7 +18,7 @@ const RESTORE_TESTS: &str = "/api/v1/clusters/sim/restore-tests";
 
 fn parse(text: &str) -> Result<Configuration, Vec<String>> {
     let cluster = "[[clusters]]\nname = \"sim\"\nkind = \"simulated\"\n";
-    Configuration::parse(&format!("{text}{cluster}"), []).map_err(|error| error.problems)
+    Configuration::parse(&format!("{text}{cluster}"), []).map_err(|error| error.messages)
 }
 
 #[test]
@@ -77,14 +77,14 @@ fn schedule_errors_name_key_and_expected_value() {
             "snapshots.schedules[0].keep.yearly: unknown key",
         ),
     ] {
-        let problems = parse(&valid.replace(was, is)).unwrap_err();
-        let is_named = problems.iter().any(|line| line.starts_with(expected));
-        assert!(is_named, "{is}: {problems:?}");
+        let errors = parse(&valid.replace(was, is)).unwrap_err();
+        let is_named = errors.iter().any(|line| line.starts_with(expected));
+        assert!(is_named, "{is}: {errors:?}");
     }
     let secret = "encrypt_to = [\"AGE-SECRET-KEY-1QQQ\"]\n";
-    let problems = parse(&format!("{valid}{secret}")).unwrap_err().join("\n");
-    assert!(problems.contains("encrypt_to: expected"), "{problems}");
-    assert!(!problems.contains("1QQQ"), "{problems}");
+    let errors = parse(&format!("{valid}{secret}")).unwrap_err().join("\n");
+    assert!(errors.contains("encrypt_to: expected"), "{errors}");
+    assert!(!errors.contains("1QQQ"), "{errors}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,11 +7,11 @@ use quorate_model::{
     AccessRole, Action, Verb,
     audit::{Entry, Filter, Outcome},
 };
-use quorate_test_console::console::{CLUSTER, Form as _, Running, cookie, json as body_of};
-use quorate_test_support::{
+use quorate_test_base::{
     authenticator::{Answer, Authenticator, Said, text},
     wait,
 };
+use quorate_test_console::console::{CLUSTER, Form as _, Running, cookie, json as body_of};
 use reqwest::Response;
 use serde_json::{Value, json};
 
@@ -304,7 +304,8 @@ async fn cross_site_request_starts_no_step_up() {
 
 #[test]
 fn step_up_settings_are_parsed_and_validated() {
-    let read = |text: &str| Configuration::parse(text, []).map(|it| it.step_up);
+    let read =
+        |text: &str| Configuration::parse(text, []).map(|configuration| configuration.step_up);
     assert_eq!(read("").unwrap(), StepUpRules::default());
     let usual = read("[identity.step_up]").unwrap();
     assert_eq!(usual.verbs, [Verb::Demote, Verb::Remove, Verb::Recover]);

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::{AccessRole, ClusterSelector, Grant, Registration, Verdict};
-use quorate_simulated::Cluster;
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
 use quorate_test_console::console::{Events, Running, cookie, json};
-use quorate_test_support::wait;
 use serde_json::Value;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -20,7 +20,8 @@ async fn dead_member_is_streamed_as_a_patch() {
     let mut events = Events::of(request.send().await.unwrap());
     let first = events.next().await.unwrap();
     assert_eq!(first.name, "snapshot");
-    let (mut view, mut id) = (first.data, first.id);
+    let mut view = first.data;
+    let mut id = first.id;
     assert_eq!(view["leader"]["member"], "n1");
     console.cluster.kill("n1");
     while view["leader"]["member"] != "n2" && view["leader"]["member"] != "n3" {
@@ -150,6 +151,7 @@ async fn console_with(more: Vec<(String, Arc<dyn Driver>)>) -> Running {
                     ..like.clone()
                 },
                 driver,
+                seeds: Vec::new(),
                 join_allowed: Vec::new(),
                 polling: PollIntervals::default(),
             });
@@ -161,9 +163,11 @@ async fn console_with(more: Vec<(String, Arc<dyn Driver>)>) -> Running {
 #[tokio::test(flavor = "multi_thread")]
 async fn fleet_page_receives_only_rows_that_change() {
     const CLUSTERS: usize = 50;
-    let clusters: Vec<Cluster> = (0..CLUSTERS).map(|_| Cluster::healthy(3, 0)).collect();
+    let clusters: Vec<SimulatedCluster> = (0..CLUSTERS)
+        .map(|_| SimulatedCluster::healthy(3, 0))
+        .collect();
     let named = clusters.iter().enumerate();
-    let named = named.map(|(number, it)| (format!("c{number:02}"), it.driver()));
+    let named = named.map(|(number, cluster)| (format!("c{number:02}"), cluster.driver()));
     let console = console_with(named.collect()).await;
     let everyone = console.control.access.command_line_operator();
     wait::until("all clusters are healthy", wait::DEFAULT, async || {
@@ -205,7 +209,7 @@ async fn pages_above_the_limit_are_not_live() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn viewer_receives_only_clusters_of_their_role() {
-    let hidden = Cluster::healthy(3, 0);
+    let hidden = SimulatedCluster::healthy(3, 0);
     let console = console_with(vec![("green".to_owned(), hidden.driver())]).await;
     let actor = console.control.access.command_line_operator();
     let grant = Grant {

@@ -8,12 +8,13 @@ use std::{
 };
 
 use quorate::configuration::Configuration;
+use quorate_test_base::tools;
 use quorate_test_console::program::Program;
 use quorate_test_support::{
     certificates::Certificates,
     etcd,
     openbao::{Certificate, Cluster, Seal, Shape},
-    openraft, tools,
+    openraft,
 };
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
@@ -81,7 +82,7 @@ impl User {
     async fn follow(&self, command: &str, code: &str) -> String {
         let stop = self.stops(command, code).await;
         let steps = stop["steps"].as_array().unwrap().iter();
-        let commands: Vec<&str> = steps.filter_map(|it| it["command"].as_str()).collect();
+        let commands: Vec<&str> = steps.filter_map(|step| step["command"].as_str()).collect();
         let script = commands.join("\n");
         let output = self.shell(&script, &self.variables).await;
         let errors = String::from_utf8_lossy(&output.stderr);
@@ -163,7 +164,8 @@ async fn new_user_connects_openbao() {
         "quorate connect {api} --ca-file {authority} --token-file {token} --read-only --name alone"
     );
     let output = user.shell(&alone, &[]).await;
-    let [block, errors] = [output.stdout, output.stderr].map(|it| String::from_utf8(it).unwrap());
+    let [block, errors] =
+        [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     assert_eq!(
         Configuration::parse(&block, []).unwrap().clusters.len(),
         1,
@@ -196,7 +198,7 @@ async fn new_user_connects_openbao() {
 
     cluster.node_mut("n2").stop().await;
     cluster.node_mut("n2").start();
-    let is_sealed = async |it: &Cluster| it.health("n2").await == Some(503);
+    let is_sealed = async |cluster: &Cluster| cluster.health("n2").await == Some(503);
     cluster.until("n2 is sealed", 60, is_sealed).await;
     let stop = user.stops(&second, "sealed").await;
     let unseal = stop["steps"][0]["command"].as_str().unwrap();

@@ -7,13 +7,18 @@ use quorate_model::AccessRole;
 use quorate_test_console::console::watching::{Console, act, member};
 use serde_json::{Value, json};
 
-/// Waits until Quorate no longer counts `moved`, and checks the resulting view. `reached` is false if its new
-/// address is unknown.
-pub async fn wait_until_excluded(console: &Console, moved: &str, reached: bool) -> Value {
-    let (state, code, answering) = if reached {
-        ("not_replicating", "member-not-replicating", 3)
-    } else {
-        ("unreachable", "member-unreachable", 2)
+/// Whether Quorate can find the moved voter.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum NewAddress {
+    Known,
+    Unknown,
+}
+
+/// Waits until Quorate no longer counts `moved`, and checks the resulting view.
+pub async fn wait_until_excluded(console: &Console, moved: &str, address: NewAddress) -> Value {
+    let (state, code, answering) = match address {
+        NewAddress::Known => ("not_replicating", "member-not-replicating", 3),
+        NewAddress::Unknown => ("unreachable", "member-unreachable", 2),
     };
     let view = console
         .wait_for_view("the moved voter does not count", 60, |view| {
@@ -33,10 +38,10 @@ pub async fn wait_until_excluded(console: &Console, moved: &str, reached: bool) 
     assert_eq!(participation["counts"], false, "{view}");
     // A single issue explains it.
     let issues = view["issues"].as_array().unwrap();
-    let about = issues.iter().filter(|it| it["member"] == moved);
-    let codes: Vec<&Value> = about.map(|it| &it["code"]).collect();
+    let about = issues.iter().filter(|issue| issue["member"] == moved);
+    let codes: Vec<&Value> = about.map(|issue| &issue["code"]).collect();
     assert_eq!(codes, [code], "{view}");
-    let outside = |it: &Value| it["code"] == "removed-still-running";
+    let outside = |issue: &Value| issue["code"] == "removed-still-running";
     assert!(!issues.iter().any(outside), "{view}");
     view
 }
@@ -64,7 +69,8 @@ pub async fn assert_page_rejects_removal(console: &Console, healthy: &str) {
     }});
     let request = console.running.post("/api/ui/submit").json(&request);
     let response = request.header("cookie", &cookie).send().await.unwrap();
-    let (status, answer) = (response.status(), response.text().await.unwrap());
+    let status = response.status();
+    let answer = response.text().await.unwrap();
     assert!(!status.is_success(), "{answer}");
     assert!(
         answer.contains("quorum-would-be-lost"),
@@ -81,7 +87,10 @@ pub async fn repair_by_next_steps(
     start_empty: impl AsyncFnOnce(&str) -> Option<(String, String)>,
 ) {
     let issues = view["issues"].as_array().unwrap();
-    let issue = issues.iter().find(|it| it["member"] == moved).unwrap();
+    let issue = issues
+        .iter()
+        .find(|issue| issue["member"] == moved)
+        .unwrap();
     let steps = &issue["next_steps"];
     assert_eq!(steps[0]["action"], act("remove", moved), "{steps}");
     console.done(&steps[0]["action"]).await;

@@ -5,16 +5,16 @@ use std::{fs, path::PathBuf, process::Command, time::Duration};
 
 use quorate_demo::supervisor::{Demo, NodeLine, Options};
 use quorate_model::{AccessRole, Kind};
+use quorate_test_base::wait;
 use quorate_test_console::console::{
     self,
     watching::{Console, act, driver, member, rules},
 };
-use quorate_test_support::wait;
 use reqwest::Client;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::moved_voter;
+use crate::{moved_voter, moved_voter::NewAddress};
 
 struct DemoSetup {
     console: Console,
@@ -73,8 +73,11 @@ impl DemoSetup {
     }
 
     fn line(&self, id: &str) -> NodeLine {
-        let mut lines = self.demo.lines().into_iter();
-        lines.find(|line| line.id == id).unwrap()
+        self.demo
+            .lines()
+            .into_iter()
+            .find(|line| line.id == id)
+            .unwrap()
     }
 
     fn signal(&self, signal: &str, id: &str) {
@@ -304,7 +307,8 @@ async fn report_a1_moved_voter_of_openraft_does_not_count() {
     let before = setup.leader_status().await["membership"].clone();
     let followers = setup.followers().await;
     setup.move_node(&followers[1]).await;
-    let view = moved_voter::wait_until_excluded(&setup.console, &followers[1], true).await;
+    let view =
+        moved_voter::wait_until_excluded(&setup.console, &followers[1], NewAddress::Known).await;
     let issues = member(&view, &followers[1])["issues"].to_string();
     assert!(issues.contains("it runs at 127.0.0.2:"), "{issues}");
     moved_voter::assert_removal_rejected(&setup.console, &followers[0]).await;

@@ -5,12 +5,13 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_demo::supervisor::{Demo, Options};
-use quorate_drivers::{Connection, connect};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{
     AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
 };
+use quorate_test_base::wait;
 use quorate_test_console::console::{Events, Running};
-use quorate_test_support::{etcd, openbao, openziti, raftadmin::Nodes, wait};
+use quorate_test_support::{etcd, openbao, openziti, raftadmin::Nodes};
 
 const DOCUMENTATION: &str = include_str!("../../../docs/operations.md");
 const MINUTE: Duration = Duration::from_secs(60);
@@ -37,7 +38,7 @@ fn documented(row: &str) -> [Cost; 2] {
     })
 }
 
-fn setup(connection: Connection) -> ClusterSetup {
+fn setup(connection: ConnectionSettings) -> ClusterSetup {
     ClusterSetup {
         registration: Registration {
             name: ClusterName::from(connection.name.as_str()),
@@ -54,6 +55,7 @@ fn setup(connection: Connection) -> ClusterSetup {
         },
         driver: connect(connection).unwrap(),
         polling: PollIntervals::default(),
+        seeds: Vec::new(),
         join_allowed: Vec::new(),
     }
 }
@@ -90,13 +92,12 @@ impl Watched {
 
     /// The average costs of the next `minutes`.
     async fn measure(&self, minutes: u32) -> BTreeMap<String, Cost> {
-        let (before, lines_before) = (self.requests().await, self.lines());
+        let before = self.requests().await;
+        let lines_before = self.lines();
         tokio::time::sleep(MINUTE * minutes).await;
         let per_minute = |count: u64| count.div_ceil(minutes.into());
-        let (after, lines) = (
-            self.requests().await,
-            per_minute(self.lines() - lines_before),
-        );
+        let after = self.requests().await;
+        let lines = per_minute(self.lines() - lines_before);
         let costs = after.into_iter().map(|(name, count)| {
             let requests = per_minute(count - before[&name]);
             let lines = if name == "openbao" { lines } else { 0 };
@@ -133,21 +134,21 @@ async fn soak_polls_cost_what_the_documentation_says() {
     })
     .await
     .unwrap();
-    let with_token = |name, kind, seeds, token: &str| Connection {
+    let with_token = |name, kind, seeds, token: &str| ConnectionSettings {
         token: Some(Secret::new(token)),
-        ..Connection::new(name, kind, seeds)
+        ..ConnectionSettings::new(name, kind, seeds)
     };
     let api = openbao.nodes.iter().map(|node| node.api.clone()).collect();
     let clients = etcd.nodes.iter().map(|node| node.client.clone()).collect();
     let clusters = [
         with_token("openbao", Kind::Openbao, api, &openbao.operator),
-        Connection::new("etcd", Kind::Etcd, clients),
-        Connection {
+        ConnectionSettings::new("etcd", Kind::Etcd, clients),
+        ConnectionSettings {
             name: "openziti".to_owned(),
             ..openziti.connection(&["n1", "n2", "n3"])
         },
         with_token("agent", Kind::Agent, demo.seeds(), demo.token()),
-        Connection::new("raftadmin", Kind::Raftadmin, raftadmin.seeds()),
+        ConnectionSettings::new("raftadmin", Kind::Raftadmin, raftadmin.seeds()),
     ];
     let console = Running::with(|settings| settings.clusters.extend(clusters.map(setup))).await;
     let token = console.token(AccessRole::Viewer).await;

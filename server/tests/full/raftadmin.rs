@@ -3,18 +3,19 @@
 
 use std::time::Duration;
 
-use quorate_drivers::{Connection, connect};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::Kind;
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::{Console, act, issue, member, rules};
-use quorate_test_support::{raftadmin::Nodes, wait};
+use quorate_test_support::raftadmin::Nodes;
 use serde_json::{Value, json};
 
-use crate::moved_voter;
+use crate::{moved_voter, moved_voter::NewAddress};
 
 async fn console(nodes: &Nodes) -> Console {
-    let connection = Connection {
+    let connection = ConnectionSettings {
         change_timeout: Duration::from_secs(15),
-        ..Connection::new("real", Kind::Raftadmin, nodes.seeds())
+        ..ConnectionSettings::new("real", Kind::Raftadmin, nodes.seeds())
     };
     Console::start(Kind::Raftadmin, connect(connection).unwrap()).await
 }
@@ -142,8 +143,11 @@ async fn accident_38_raftadmin_without_authentication_warns_permanently() {
     let nodes = Nodes::with_stable_leader();
     let console = console(&nodes).await;
     let warns = |view: &Value| {
-        let mut issues = view["issues"].as_array().unwrap().iter();
-        issues.any(|it| it["code"] == "no-authentication" && it["severity"] == "warning")
+        view["issues"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|issue| issue["code"] == "no-authentication" && issue["severity"] == "warning")
     };
     // The warning is permanent, and does not make the cluster's status worse.
     let view = console.wait_for_view("the warning", 30, warns).await;
@@ -204,12 +208,13 @@ async fn report_a1_moved_voter_of_raftadmin_does_not_count() {
             .find(|id| view["leader"]["member"] != *id)
             .unwrap()
     };
-    let (healthy, moved) = (follower(), follower());
+    let healthy = follower();
+    let moved = follower();
 
     nodes.kill(moved);
     nodes.restart(moved, &elsewhere);
     // raftadmin does not report ids, so only the configured address identifies a member.
-    moved_voter::wait_until_excluded(&console, moved, false).await;
+    moved_voter::wait_until_excluded(&console, moved, NewAddress::Unknown).await;
     moved_voter::assert_removal_rejected(&console, healthy).await;
     assert_eq!(voters(&nodes, healthy).await, ["a", "b", "c"]);
     console.running.stop().await;

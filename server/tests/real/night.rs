@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use quorate_control::Clock;
+use quorate_clock::Clock;
 use quorate_domain::activity::rows;
 use quorate_model::{ActivityItem, ActivityKind, Timestamp};
-use quorate_test_support::{etcd::Version, wait};
+use quorate_test_base::wait;
+use quorate_test_support::etcd::Version;
 use serde_json::Value;
 
 use crate::plans::{
@@ -30,7 +31,7 @@ async fn activity_reconstructs_a_staged_night() {
     let first = site.state().await.leader;
     let killed = clock.now();
     site.hooks.machines.kill(&first);
-    let has_successor = |view: &Value| leader_name(view).is_some_and(|it| it != first);
+    let has_successor = |view: &Value| leader_name(view).is_some_and(|leader| leader != first);
     let view = site
         .program
         .wait_for_view("real", "an election", has_successor)
@@ -90,7 +91,7 @@ async fn activity_reconstructs_a_staged_night() {
     let rows = rows(items);
     let mut oldest_first = rows.iter().rev();
     for (title, earliest, latest) in expected {
-        let row = oldest_first.find(|it| it.item.title.starts_with(&title));
+        let row = oldest_first.find(|row| row.item.title.starts_with(&title));
         let at = row.unwrap_or_else(|| panic!("{title}: {rows:#?}")).item.at;
         // Each process rounds its own clock.
         let allowed = earliest.minus_ms(100)..=latest.plus_ms(100);
@@ -99,11 +100,11 @@ async fn activity_reconstructs_a_staged_night() {
             "{title}: {at} is not in {earliest} to {latest}"
         );
     }
-    let restart = rows.iter().find(|it| !it.parts.is_empty()).unwrap();
+    let restart = rows.iter().find(|row| !row.parts.is_empty()).unwrap();
     let stops = restart
         .parts
         .iter()
-        .filter(|it| it.kind == ActivityKind::Maintenance);
+        .filter(|part| part.kind == ActivityKind::Maintenance);
     assert_eq!(
         stops.count(),
         6,
@@ -113,14 +114,17 @@ async fn activity_reconstructs_a_staged_night() {
     let chart = view["tolerance_history"].as_array().unwrap();
     let has_outage = chart
         .iter()
-        .any(|it| it[1].as_i64().is_some_and(|it| it < 0));
+        .any(|point| point[1].as_i64().is_some_and(|tolerates| tolerates < 0));
     assert!(
-        has_outage && chart.iter().any(|it| it[1].is_null()),
+        has_outage && chart.iter().any(|point| point[1].is_null()),
         "{chart:?}"
     );
 }
 
 fn leader_name(view: &Value) -> Option<&str> {
-    let mut members = view["members"].as_array()?.iter();
-    members.find(|it| it["id"] == view["leader"]["member"])?["name"].as_str()
+    view["members"]
+        .as_array()?
+        .iter()
+        .find(|member| member["id"] == view["leader"]["member"])?["name"]
+        .as_str()
 }

@@ -57,14 +57,20 @@ fn table(results: &[Value]) -> String {
     }
     let cell = |figure: &str, subject: &str| {
         let mut results = results.iter().rev();
-        let found = results.find(|it| it["figure"] == figure && it["subject"] == subject);
-        found.and_then(|it| it["result"].as_str()).unwrap_or("–")
+        let found =
+            results.find(|result| result["figure"] == figure && result["subject"] == subject);
+        found
+            .and_then(|result| result["result"].as_str())
+            .unwrap_or("–")
     };
     let mut table = format!("| | {} |\n| ---", subjects.join(" | "));
     table += &" | ---".repeat(subjects.len());
     table += " |\n";
     for figure in figures {
-        let cells: Vec<&str> = subjects.iter().map(|it| cell(figure, it)).collect();
+        let cells: Vec<&str> = subjects
+            .iter()
+            .map(|subject| cell(figure, subject))
+            .collect();
         table += &format!("| {figure} | {} |\n", cells.join(" | "));
     }
     table

@@ -50,7 +50,9 @@ impl Archive {
 
     fn parents(&mut self, path: &str) -> io::Result<()> {
         let parents = Path::new(path).ancestors().skip(1);
-        let mut parents: Vec<&Path> = parents.filter(|it| !it.as_os_str().is_empty()).collect();
+        let mut parents: Vec<&Path> = parents
+            .filter(|parent| !parent.as_os_str().is_empty())
+            .collect();
         parents.reverse();
         for parent in parents {
             if self.folders.insert(parent.to_owned()) {

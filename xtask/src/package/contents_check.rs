@@ -180,7 +180,7 @@ fn image(image: &Path) -> anyhow::Result<()> {
         let entry = archive
             .entries()?
             .filter_map(Result::ok)
-            .find(|entry| entry.path().is_ok_and(|it| it == Path::new(path)))
+            .find(|entry| entry.path().is_ok_and(|found| found == Path::new(path)))
             .with_context(|| format!("the image lacks {path}"))?;
         anyhow::Ok(serde_json::from_reader::<_, Value>(entry)?)
     };

@@ -125,6 +125,8 @@ fn layer(contents: &Contents) -> anyhow::Result<Vec<u8>> {
 fn libraries(contents: &Contents) -> anyhow::Result<Vec<String>> {
     let program = contents.program_path.to_string_lossy();
     let listed = step::output_of("ldd", &[&program]).context("ldd cannot read the program")?;
-    let paths = listed.split_whitespace().filter(|it| it.starts_with('/'));
+    let paths = listed
+        .split_whitespace()
+        .filter(|word| word.starts_with('/'));
     Ok(paths.map(str::to_owned).collect())
 }

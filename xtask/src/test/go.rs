@@ -6,10 +6,10 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
 use super::{
-    Selection, Tier, seeds,
+    Selection, seeds,
     summary::{Outcome, Summary, TestResult},
 };
-use crate::{golang, step, workspace::Workspace};
+use crate::{golang, step, tiers::Tier, workspace::Workspace};
 
 /// # Errors
 /// If Go cannot be started, or fails for a module. The other modules still run.
@@ -72,7 +72,8 @@ fn read_events(lines: &str, tier: Tier) -> (Vec<TestResult>, String) {
 
 #[cfg(test)]
 mod tests {
-    use super::{Outcome, Tier, read_events};
+    use super::{Outcome, read_events};
+    use crate::tiers::Tier;
 
     #[test]
     fn counts_tests_and_keeps_output_of_failures() {

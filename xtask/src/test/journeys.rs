@@ -6,10 +6,10 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
 use super::{
-    Database, Selection, Tier,
+    Database, Selection,
     summary::{Outcome, Summary, TestResult},
 };
-use crate::{step, workspace::Workspace};
+use crate::{step, tiers::Tier, workspace::Workspace};
 
 /// The tag of journeys that only the full tier runs.
 const FULL: &str = "@full";
@@ -60,7 +60,10 @@ pub fn list(
         selection.filter.is_some() || !selected.is_empty(),
         "there are no journeys"
     );
-    for name in names(None)?.into_iter().filter(|it| !selected.contains(it)) {
+    for name in names(None)?
+        .into_iter()
+        .filter(|name| !selected.contains(name))
+    {
         summary.add(TestResult::new(name, Outcome::NotSelected));
     }
     Ok(selected.len())
@@ -86,7 +89,10 @@ pub fn run(
         selection.filter.is_some() || !results.is_empty(),
         "no journey ran"
     );
-    for result in results.into_iter().filter_map(|it| database.count(it)) {
+    for result in results
+        .into_iter()
+        .filter_map(|result| database.count(result))
+    {
         summary.add(result);
     }
     ended
@@ -103,7 +109,7 @@ fn results(suite: &Value, path: &str) -> Vec<TestResult> {
             Some("passed") => Outcome::Passed,
             _ => Outcome::Failed,
         };
-        let seconds = attempt["duration"].as_f64().map(|it| it / 1_000.0);
+        let seconds = attempt["duration"].as_f64().map(|ms| ms / 1_000.0);
         found.push(TestResult::new(title(spec), outcome).taking(seconds));
     }
     for inner in suite["suites"].as_array().into_iter().flatten() {
@@ -121,7 +127,10 @@ mod tests {
     #[test]
     fn only_a_passed_first_attempt_passes() {
         let spec = |attempts: &[&str]| {
-            let attempts: Vec<Value> = attempts.iter().map(|it| json!({ "status": it })).collect();
+            let attempts: Vec<Value> = attempts
+                .iter()
+                .map(|status| json!({ "status": status }))
+                .collect();
             json!({ "title": "signs in", "tests": [{ "results": attempts }] })
         };
         let specs = [

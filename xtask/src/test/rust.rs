@@ -7,12 +7,16 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
 use super::{
-    Database, Selection, Tier,
-    needs::{self, Need},
-    seeds,
+    Database, Selection, seeds,
     summary::{Outcome, Summary, TestResult},
 };
-use crate::{bundle::BuildProfile, site, step, toolchain, workspace::Workspace};
+use crate::{
+    bundle::BuildProfile,
+    site, step, tiers,
+    tiers::{Need, Tier},
+    toolchain,
+    workspace::Workspace,
+};
 
 /// The browser's crate has no tests of its own.
 const PRODUCT: &[&str] = &[
@@ -23,11 +27,12 @@ const PRODUCT: &[&str] = &[
 /// Together with the others, its dependencies would get more features and be compiled a second time.
 const XTASK: &[&str] = &["--package=xtask"];
 /// The quick tier builds only its own test programs. The fixtures have no unit tests.
-const QUICK_TARGETS: [&str; 6] = [
+const QUICK_TARGETS: [&str; 7] = [
     "--lib",
     "--test=scenarios",
     "--test=offline",
     "--test=plans",
+    "--exclude=quorate-test-base",
     "--exclude=quorate-test-support",
     "--exclude=quorate-test-console",
 ];
@@ -104,6 +109,7 @@ fn select_targets<'a>(
     }
     if tier == Tier::Soak {
         // The exhaustive check of plans renders millions of views.
+        command.args(["--config", "profile.dev.package.quorate-model.opt-level=2"]);
         command.args(["--config", "profile.dev.package.quorate-domain.opt-level=2"]);
     }
     command.current_dir(workspace.root())
@@ -250,7 +256,7 @@ impl<'a> Pass<'a> {
 
     fn run(self, workspace: &Workspace, count: impl FnMut(TestResult)) -> anyhow::Result<()> {
         let list = step::read(self.nextest(workspace, "list").arg("--message-format=json"))?;
-        let unmet = needs::unmet();
+        let unmet = tiers::unmet();
         // cargo-nextest ignores `CARGO_TARGET_DIR` for its reports.
         let profile = profile(self.selection.tier, self.database);
         let report = workspace.path(&format!("target/nextest/{profile}/junit.xml"));
@@ -280,7 +286,7 @@ fn results(list: &Value, report: &str, unmet: &[Need]) -> anyhow::Result<Vec<Tes
     let report = roxmltree::Document::parse(report)?;
     let cases = report
         .descendants()
-        .filter(|it| it.has_tag_name("testcase"));
+        .filter(|node| node.has_tag_name("testcase"));
     let cases: HashMap<_, _> = cases
         .map(|case| ((case.attribute("classname"), case.attribute("name")), case))
         .collect();
@@ -293,7 +299,7 @@ fn results(list: &Value, report: &str, unmet: &[Need]) -> anyhow::Result<Vec<Tes
             let case = cases.get(&(Some(program.as_str()), Some(name.as_str())));
             let need = unmet
                 .iter()
-                .find(|(it, _)| name.contains(&format!("{it}::")));
+                .find(|(module, _)| name.contains(&format!("{module}::")));
             let outcome = match (case, need) {
                 (Some(case), _) if case.children().all(is_output) => Outcome::Passed,
                 (None, _) if test["filter-match"]["status"] == "mismatch" => Outcome::NotSelected,

@@ -2,13 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate::console::Settings;
+use quorate::console::ConsoleSettings;
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_drivers::{Connection, Driver};
+use quorate_driver_api::Driver;
+use quorate_drivers::ConnectionSettings;
 use quorate_model::{
     AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
 };
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 use serde_json::{Value, json};
 
 use super::Running;
@@ -23,7 +24,7 @@ pub struct Console {
 
 /// A driver for these seeds; an empty `token` means none.
 pub fn driver(kind: Kind, seeds: Vec<String>, token: &str) -> Arc<dyn Driver> {
-    let connection = Connection {
+    let connection = ConnectionSettings {
         token: (!token.is_empty()).then(|| Secret::new(token)),
         ..connection(kind, seeds)
     };
@@ -31,10 +32,10 @@ pub fn driver(kind: Kind, seeds: Vec<String>, token: &str) -> Arc<dyn Driver> {
 }
 
 /// A connection without credentials.
-pub fn connection(kind: Kind, seeds: Vec<String>) -> Connection {
-    Connection {
+pub fn connection(kind: Kind, seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         change_timeout: Duration::from_secs(10),
-        ..Connection::new(CLUSTER, kind, seeds)
+        ..ConnectionSettings::new(CLUSTER, kind, seeds)
     }
 }
 
@@ -48,7 +49,7 @@ impl Console {
     pub async fn start_with(
         kind: Kind,
         driver: Arc<dyn Driver>,
-        change: impl FnOnce(&mut Settings),
+        change: impl FnOnce(&mut ConsoleSettings),
     ) -> Self {
         let console = Self::start_without_waiting(kind, driver, change).await;
         console
@@ -65,7 +66,7 @@ impl Console {
     pub async fn start_without_waiting(
         kind: Kind,
         driver: Arc<dyn Driver>,
-        change: impl FnOnce(&mut Settings),
+        change: impl FnOnce(&mut ConsoleSettings),
     ) -> Self {
         let cluster = ClusterSetup {
             registration: Registration {
@@ -83,6 +84,7 @@ impl Console {
             },
             driver,
             polling: PollIntervals::default(),
+            seeds: Vec::new(),
             join_allowed: vec![
                 "http://127.0.0.0/8:*".to_owned(),
                 "tls:127.0.0.0/8:*".to_owned(),
@@ -206,7 +208,8 @@ impl Console {
             .send()
             .await
             .unwrap();
-        let (status, body) = (response.status(), super::json(response).await);
+        let status = response.status();
+        let body = super::json(response).await;
         assert!(
             status.is_success() || body["code"] == "maintenance-blocked",
             "{body}"

@@ -7,13 +7,13 @@ use std::{
 };
 
 use quorate_domain::{change::prepare, lag};
-use quorate_drivers::{Applied, Driver, SnapshotTarget};
+use quorate_driver_api::{Applied, Driver, SnapshotTarget};
 use quorate_model::{
     Action, Answer, Kind, MemberId, NodeReport, Observation, Role, Step, Verb, capability,
 };
+use quorate_test_base::wait;
 
 use super::console_view::view_of;
-use crate::wait;
 
 pub const DEADLINE: Duration = Duration::from_secs(2);
 
@@ -83,7 +83,10 @@ pub async fn assert_reports_healthy_cluster(driver: &Arc<dyn Driver>, expected: 
     assert_eq!(of(Role::Learner), expected.learners);
     assert_eq!(membership.configs.len(), 1);
     assert_eq!(
-        first.membership.as_ref().map(|it| &it.revision),
+        first
+            .membership
+            .as_ref()
+            .map(|membership| &membership.revision),
         Some(&membership.revision)
     );
     assert_eq!(claims(&observation), [expected.leader.as_str()]);
@@ -157,7 +160,7 @@ async fn check_only_failed_is_silent(driver: &Arc<dyn Driver>, failed: &str) -> 
     let listed = observation
         .membership
         .as_ref()
-        .is_some_and(|it| it.member(&MemberId::from(failed)).is_some());
+        .is_some_and(|membership| membership.member(&MemberId::from(failed)).is_some());
     let condition = took < DEADLINE + Duration::from_millis(500)
         && matches!(node.answer, Answer::Silent(_))
         && node.says.is_none()
@@ -190,7 +193,7 @@ pub async fn apply_until_accepted(
     driver: &Arc<dyn Driver>,
     action: Action,
     dir: &Path,
-) -> quorate_drivers::Receipt {
+) -> quorate_driver_api::Receipt {
     let limit = wait::within(TIMEOUT).every_ms(100);
     wait::for_ok("the change is accepted", limit, async || {
         let applied = apply(driver, action.clone(), dir).await;
@@ -306,8 +309,8 @@ pub async fn runs_supported_verbs(
         .first()
         .map(|id| (*id).to_owned())
         .unwrap();
-    let chosen =
-        capability::of(&observation.capabilities, Verb::Transfer).is_some_and(|it| it.target);
+    let chosen = capability::of(&observation.capabilities, Verb::Transfer)
+        .is_some_and(|capability| capability.target);
     let target = chosen.then(|| id.clone());
     let moved = apply(driver, Action::Transfer { member: target }, dir).await;
     assert!(matches!(moved, Applied::Accepted(_)), "{moved:?}");
@@ -338,7 +341,9 @@ pub async fn runs_supported_verbs(
         .find(|id| !claims(&observation).contains(&id.as_str()))
         .expect("a voter that does not lead")
         .clone();
-    if capability::of(&observation.capabilities, Verb::Demote).is_some_and(|it| it.supported) {
+    if capability::of(&observation.capabilities, Verb::Demote)
+        .is_some_and(|capability| capability.supported)
+    {
         let member = victim.clone();
         let demoted = apply(driver, Action::Demote { member }, dir).await;
         assert!(matches!(demoted, Applied::Accepted(_)), "{demoted:?}");

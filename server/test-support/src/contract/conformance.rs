@@ -1,7 +1,6 @@
 //! Conformance checks for agents of any Raft library. They only read and send changes that the agent
 //! must refuse, so they are safe against any running agent.
 
-mod download;
 mod view;
 
 use std::time::{Duration, Instant};
@@ -383,7 +382,8 @@ fn change_context(view: &Value) -> [&Value; 5] {
 
 /// Expects this status and a problem document with a code.
 async fn problem(response: Response, status: u16) -> Result<Value, String> {
-    let (found, url) = (response.status().as_u16(), response.url().path().to_owned());
+    let found = response.status().as_u16();
+    let url = response.url().path().to_owned();
     let kind = response.headers().get(CONTENT_TYPE).cloned();
     let body = response.text().await.map_err(|error| error.to_string())?;
     ensure(
@@ -398,4 +398,31 @@ async fn problem(response: Response, status: u16) -> Result<Value, String> {
     text(&body, "code")?;
     text(&body, "detail")?;
     Ok(body)
+}
+
+impl AgentUnderTest {
+    /// Takes no snapshot, because that compacts the log.
+    async fn check_recovery(&self, identity: &Value) -> Check {
+        if let Some(command) = identity.get("recovery_command") {
+            let is_short =
+                |argument: &Value| argument.as_str().is_some_and(|text| text.len() <= 512);
+            let arguments = command.as_array();
+            ensure(
+                arguments.is_some_and(|arguments| {
+                    arguments.len() <= 32 && arguments.iter().all(is_short)
+                }),
+                "`recovery_command` is no list of at most 32 short texts",
+            )?;
+        }
+        let capabilities = identity["capabilities"].as_array();
+        if !capabilities.is_some_and(|all| all.iter().any(|can| can["download"] == true)) {
+            return Ok(());
+        }
+        let request = |body: Value| self.call(Method::POST, "snapshot").json(&body);
+        let anonymous = request(json!({})).send().await;
+        problem(anonymous.map_err(|error| error.to_string())?, 401).await?;
+        problem(self.send(request(json!({ "part": 2 }))).await?, 400).await?;
+        let unknown = request(json!({ "groups": ["there-is-no-such-group"] }));
+        problem(self.send(unknown).await?, 404).await.map(|_| ())
+    }
 }

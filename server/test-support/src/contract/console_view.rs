@@ -15,7 +15,8 @@ pub fn view_of(observation: &Observation) -> ClusterView {
 
 /// The view after this was the first poll, so that members that do not follow the leader do not count.
 pub fn first_view_of(observation: &Observation) -> ClusterView {
-    let (mut state, now) = (state_of(observation), observation.taken_at);
+    let mut state = state_of(observation);
+    let now = observation.taken_at;
     state.memory = remember(
         Default::default(),
         &state.registration,

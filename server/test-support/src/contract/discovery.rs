@@ -2,24 +2,23 @@
 
 use std::{fs, path::Path, sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Diagnosis, Driver, Lookups, connect};
+use quorate_driver_api::{Diagnosis, Driver};
+use quorate_drivers::{ConnectionSettings, Lookups, connect};
 use quorate_model::{Kind, Note, Observation, Secret};
+use quorate_test_base::wait;
 use serde_json::Value;
 
-use crate::{
-    openraft::{Cluster, TOKEN},
-    wait,
-};
+use crate::openraft::{Cluster, TOKEN};
 
 pub const DEADLINE: Duration = Duration::from_secs(3);
 
-pub fn connection(seeds: &[String], lookups: Lookups) -> Connection {
-    Connection {
+pub fn connection(seeds: &[String], lookups: Lookups) -> ConnectionSettings {
+    ConnectionSettings {
         token: Some(Secret::new(TOKEN)),
         lookups,
         status_timeout: Duration::from_secs(2),
         change_timeout: Duration::from_secs(10),
-        ..Connection::new("found", Kind::Agent, seeds.to_vec())
+        ..ConnectionSettings::new("found", Kind::Agent, seeds.to_vec())
     }
 }
 

@@ -6,20 +6,22 @@ use std::{
 };
 
 use quorate_domain::groups::GroupTable;
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Kind, Secret, Timestamp};
+use quorate_test_base::wait;
 
-use crate::{dragonboat::TOKEN, wait};
+use crate::dragonboat::TOKEN;
 
 /// For busy machines.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub fn connect_program(seed: String) -> Arc<dyn Driver> {
-    connect(Connection {
+    connect(ConnectionSettings {
         token: Some(Secret::new(TOKEN)),
         status_timeout: Duration::from_secs(20),
         change_timeout: Duration::from_secs(20),
-        ..Connection::new("groups", Kind::Agent, vec![seed])
+        ..ConnectionSettings::new("groups", Kind::Agent, vec![seed])
     })
     .unwrap()
 }
@@ -32,20 +34,23 @@ pub async fn observe_until(
 ) {
     wait::for_ok(what, wait::within(TIMEOUT).every_ms(100), async || {
         driver.observe(TIMEOUT).await;
-        let fleet = driver.groups();
-        if fleet.as_ref().is_some_and(|it| holds(&it.read().unwrap())) {
+        let groups = driver.groups();
+        if groups
+            .as_ref()
+            .is_some_and(|groups| holds(&groups.read().unwrap()))
+        {
             return Ok(());
         }
-        let observation = fleet.map(|it| groups_view(&it));
+        let observation = groups.map(|groups| groups_view(&groups));
         Err(format!("{observation:#?}"))
     })
     .await;
 }
 
-pub fn groups_view(fleet: &RwLock<GroupTable>) -> quorate_model::GroupsView {
-    fleet.read().unwrap().view(Timestamp::default())
+pub fn groups_view(groups: &RwLock<GroupTable>) -> quorate_model::GroupsView {
+    groups.read().unwrap().view(Timestamp::default())
 }
 
-pub fn fleet(driver: &Arc<dyn Driver>) -> Arc<RwLock<GroupTable>> {
+pub fn group_table(driver: &Arc<dyn Driver>) -> Arc<RwLock<GroupTable>> {
     driver.groups().unwrap()
 }

@@ -2,13 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_drivers::{Connection, Diagnosis, connect};
+use quorate_driver_api::{Diagnosis, PollContext};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Answer as NodeAnswer, Kind, Observation};
 
-pub fn connection(seeds: Vec<String>) -> Connection {
-    Connection {
+pub fn connection(seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         change_timeout: Duration::from_secs(15),
-        ..Connection::new("raftadmin", Kind::Raftadmin, seeds)
+        ..ConnectionSettings::new("raftadmin", Kind::Raftadmin, seeds)
     }
 }
 
@@ -16,29 +17,29 @@ pub fn connection(seeds: Vec<String>) -> Connection {
 pub const POLL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A long timeout, because stand-ins respond late on busy machines.
-pub fn connection_for_busy_machine(seeds: Vec<String>) -> Connection {
-    Connection {
+pub fn connection_for_busy_machine(seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         status_timeout: Duration::from_secs(8),
         ..connection(seeds)
     }
 }
 
 /// Polls and runs the check. The poll ends in time.
-async fn poll_and_check(connection: Connection) -> (Observation, Vec<Diagnosis>) {
+async fn poll_and_check(connection: ConnectionSettings) -> (Observation, Vec<Diagnosis>) {
     let driver = connect(connection).unwrap();
     let start = Instant::now();
     let observation = driver.observe(POLL_TIMEOUT).await;
     assert!(start.elapsed() < POLL_TIMEOUT, "{:?}", start.elapsed());
     assert_eq!(observation.nodes.len(), 1, "{observation:#?}");
-    (observation, driver.diagnose().await)
+    (observation, driver.diagnose(&PollContext::default()).await)
 }
 
 /// Expects this cause for the only seed, with a hint.
-pub async fn assert_cause(connection: Connection, code: &str) {
+pub async fn assert_cause(connection: ConnectionSettings, code: &str) {
     assert_one_of(connection, &[code]).await;
 }
 
-pub async fn assert_one_of(connection: Connection, codes: &[&str]) {
+pub async fn assert_one_of(connection: ConnectionSettings, codes: &[&str]) {
     let (observation, lines) = poll_and_check(connection).await;
     assert!(
         matches!(

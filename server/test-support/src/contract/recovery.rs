@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_drivers::{Applied, Driver, SnapshotTarget};
+use quorate_driver_api::{Applied, Driver, SnapshotTarget};
 use quorate_model::{Action, RecoveryOperation, Step};
 
 /// `leader` is the one that the decision was based on. The content of a restore is some text.

@@ -14,7 +14,7 @@ use axum::{
     extract::{Request, State},
     response::Response,
 };
-use quorate_drivers::Connection;
+use quorate_drivers::ConnectionSettings;
 use quorate_model::{Kind, Secret};
 use serde_json::Value;
 
@@ -71,14 +71,16 @@ impl Replay {
             .map(|(id, _, lines)| ((*id).to_owned(), lines.clone()))
             .collect();
         let table = Arc::new(Mutex::new(table));
-        let (requests, address_map) = (Arc::default(), Arc::new(Mutex::new(Vec::new())));
+        let requests = Arc::default();
+        let address_map = Arc::new(Mutex::new(Vec::new()));
         let faults = Arc::default();
         let mut addresses = BTreeMap::new();
         for (id, port, _) in nodes {
             // An ephemeral port could be one that a recording names for something else.
-            let listener = tokio::net::TcpListener::bind(("127.0.0.1", crate::ports::reserve()))
-                .await
-                .unwrap();
+            let listener =
+                tokio::net::TcpListener::bind(("127.0.0.1", quorate_test_base::ports::reserve()))
+                    .await
+                    .unwrap();
             let address = listener.local_addr().unwrap().to_string();
             address_map
                 .lock()
@@ -161,11 +163,11 @@ impl Replay {
 }
 
 /// A connection with short timeouts.
-pub fn connection(kind: Kind, seeds: Vec<String>) -> Connection {
-    Connection {
+pub fn connection(kind: Kind, seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         token: Some(Secret::new(TOKEN)),
         change_timeout: Duration::from_secs(5),
-        ..Connection::new("recorded", kind, seeds)
+        ..ConnectionSettings::new("recorded", kind, seeds)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::{Action, Answer, Kind, Observation, Role, Verb, capability};
 
 use super::checks::{assert_refused_with, claims, report};
@@ -27,9 +27,18 @@ pub fn assert_is_vault(observation: &Observation, version: &str) {
 /// Only the leader's copy of the configuration can be read.
 pub fn assert_members_and_leader(observation: &Observation, members: &[&str], leader: &str) {
     let membership = observation.membership.as_ref().unwrap();
-    let ids: Vec<&str> = membership.members.iter().map(|it| it.id.as_str()).collect();
+    let ids: Vec<&str> = membership
+        .members
+        .iter()
+        .map(|member| member.id.as_str())
+        .collect();
     assert_eq!(ids, members);
-    assert!(membership.members.iter().all(|it| it.role == Role::Voter));
+    assert!(
+        membership
+            .members
+            .iter()
+            .all(|member| member.role == Role::Voter)
+    );
     assert_eq!(claims(observation), [leader]);
     for id in ids {
         let node = report(observation, id);

@@ -3,7 +3,8 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_domain::lag;
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Action, Kind, MemberId, Observation, Role, Secret};
 
 use crate::{
@@ -22,10 +23,10 @@ pub fn driver(hosts: &Hosts, seed: &str) -> Arc<dyn Driver> {
 }
 
 pub fn driver_of(seeds: Vec<String>) -> Arc<dyn Driver> {
-    connect(Connection {
+    connect(ConnectionSettings {
         token: Some(Secret::new(TOKEN)),
         change_timeout: Duration::from_secs(11),
-        ..Connection::new("dragonboat", Kind::Agent, seeds)
+        ..ConnectionSettings::new("dragonboat", Kind::Agent, seeds)
     })
     .unwrap()
 }
@@ -42,7 +43,10 @@ pub async fn settled(driver: &Arc<dyn Driver>) -> Observation {
         };
         observation.membership.is_some()
             && observation.nodes.iter().all(|node| {
-                let named = node.says.as_ref().and_then(|it| it.names_leader.as_ref());
+                let named = node
+                    .says
+                    .as_ref()
+                    .and_then(|report| report.names_leader.as_ref());
                 named.is_some_and(|named| named.as_str() == leader)
             })
     })

@@ -2,15 +2,16 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::Kind;
 
 use crate::etcd::Cluster;
 
-pub fn connection(seeds: Vec<String>) -> Connection {
-    Connection {
+pub fn connection(seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         change_timeout: Duration::from_secs(20),
-        ..Connection::new("real", Kind::Etcd, seeds)
+        ..ConnectionSettings::new("real", Kind::Etcd, seeds)
     }
 }
 

@@ -2,10 +2,10 @@
 
 use std::fs;
 
+use quorate_test_base::ports;
 use serde_json::json;
 
 use super::{Cluster, Process, Version};
-use crate::ports;
 
 impl Cluster {
     /// Restarts a member with its data at a peer address that the others do not know.
@@ -65,8 +65,8 @@ impl Cluster {
         }
         // Until then, Quorate could learn the former address of a member, which still works.
         for name in &names {
-            let is_listed = async |it: &Self| {
-                let (_, list) = it.call(name, "cluster/member/list", json!({})).await;
+            let is_listed = async |cluster: &Self| {
+                let (_, list) = cluster.call(name, "cluster/member/list", json!({})).await;
                 list.to_string().matches(address).count() == names.len()
             };
             self.until("all members announce it", 60, is_listed).await;

@@ -53,10 +53,13 @@ impl NetworkPartition {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
         let owner: Arc<Mutex<Option<String>>> = Arc::default();
-        let (cuts, owner_id) = (self.cuts.clone(), Arc::clone(&owner));
+        let cuts = self.cuts.clone();
+        let owner_id = Arc::clone(&owner);
         tokio::spawn(async move {
             while let Ok((mut near, _)) = listener.accept().await {
-                let (cuts, owner, target) = (cuts.clone(), Arc::clone(&owner_id), target.clone());
+                let cuts = cuts.clone();
+                let owner = Arc::clone(&owner_id);
+                let target = target.clone();
                 tokio::spawn(async move {
                     if let Some((head, dialer)) = first_head(&mut near).await {
                         let link = Link { dialer, owner };

@@ -6,11 +6,19 @@ use std::{
 };
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use quorate_test_base::{ports, wait};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::Cluster;
-use crate::{ports, wait};
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ListedEtcdMember {
+    pub id: String,
+    /// Empty until the member has started.
+    pub name: String,
+    pub is_learner: bool,
+}
 
 impl Cluster {
     /// The leader, if all responding voters name it.
@@ -37,8 +45,8 @@ impl Cluster {
     /// Waits until all responding members name the same leader. On a busy machine elections happen
     /// at any time.
     pub async fn settled_leader(&self) -> String {
-        self.until("all name one leader", 60, async |it| {
-            it.leader().await.is_some()
+        self.until("all name one leader", 60, async |cluster| {
+            cluster.leader().await.is_some()
         })
         .await;
         self.leader_of_responding_members().await
@@ -108,13 +116,14 @@ impl Cluster {
         }
     }
 
-    /// (id, name, is a learner) as the member lists them.
-    pub async fn members(&self, name: &str) -> Vec<(String, String, bool)> {
+    /// The members that `name` lists.
+    pub async fn members(&self, name: &str) -> Vec<ListedEtcdMember> {
         let (_, response) = self.call(name, "cluster/member/list", json!({})).await;
         let rows = response["members"].as_array().cloned().unwrap_or_default();
-        let row = |row: &Value| {
-            let name = row["name"].as_str().unwrap_or_default().to_owned();
-            (hex(&row["ID"]), name, row["isLearner"] == true)
+        let row = |row: &Value| ListedEtcdMember {
+            id: hex(&row["ID"]),
+            name: row["name"].as_str().unwrap_or_default().to_owned(),
+            is_learner: row["isLearner"] == true,
         };
         rows.iter().map(row).collect()
     }
@@ -142,11 +151,15 @@ impl Cluster {
     /// Writes `count` values of `size` bytes, and waits until the members have applied them.
     pub async fn fill(&self, count: usize, size: usize) {
         for number in 0..count {
-            self.until("a value is stored", 60, async |it| {
-                let Some(leader) = it.leader().await else {
+            self.until("a value is stored", 60, async |cluster| {
+                let Some(leader) = cluster.leader().await else {
                     return false;
                 };
-                it.put(&leader, &format!("filled-{number}"), size).await.0 == 200
+                cluster
+                    .put(&leader, &format!("filled-{number}"), size)
+                    .await
+                    .0
+                    == 200
             })
             .await;
         }

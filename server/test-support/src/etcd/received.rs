@@ -47,7 +47,8 @@ impl Received {
                 self.processes.insert(pid, Counts::from(counts));
             }
         }
-        let total = |action: &str| -> usize { self.processes.values().map(|it| it[action]).sum() };
+        let total =
+            |action: &str| -> usize { self.processes.values().map(|counts| counts[action]).sum() };
         Counts::from(ACTIONS.map(|(action, _)| (action, total(action))))
     }
 }

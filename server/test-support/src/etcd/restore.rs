@@ -6,8 +6,9 @@ use std::{
     process::Command,
 };
 
+use quorate_test_base::tools;
+
 use super::{CLUSTER_TOKEN, Cluster};
-use crate::tools;
 
 /// The result of a restore. The revision is that of the snapshot in each case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,8 +61,8 @@ impl Cluster {
             self.restart(name);
         }
         for (at, name) in names.iter().enumerate() {
-            let has_leader = async |it: &Self| {
-                let status = it.status(name).await;
+            let has_leader = async |cluster: &Self| {
+                let status = cluster.status(name).await;
                 status.is_some_and(|status| status["leader"].is_string())
             };
             self.until("a restored member has a leader", 60, has_leader)

@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Action, Kind, MemberId, Observation, Role, Secret};
 
 use crate::{
@@ -11,10 +12,10 @@ use crate::{
 };
 
 pub fn driver(seeds: Vec<String>) -> Arc<dyn Driver> {
-    connect(Connection {
+    connect(ConnectionSettings {
         token: Some(Secret::new(TOKEN)),
         change_timeout: Duration::from_secs(10),
-        ..Connection::new("go", Kind::Agent, seeds)
+        ..ConnectionSettings::new("go", Kind::Agent, seeds)
     })
     .unwrap()
 }
@@ -30,7 +31,10 @@ pub async fn settled(driver: &Arc<dyn Driver>) -> Observation {
             return false;
         };
         observation.nodes.iter().all(|node| {
-            let named = node.says.as_ref().and_then(|it| it.names_leader.as_ref());
+            let named = node
+                .says
+                .as_ref()
+                .and_then(|report| report.names_leader.as_ref());
             named.is_some_and(|named| named.as_str() == leader)
         })
     })

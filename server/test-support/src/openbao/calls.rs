@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use quorate_test_base::wait;
 use serde_json::{Value, json};
 
 use super::Cluster;
-use crate::wait;
 
 impl Cluster {
     /// Creates a token with these policies and the default one.
@@ -145,7 +145,8 @@ impl Cluster {
         let tasks = (0..writers)
             .map(|writer| {
                 let url = format!("{}/v1/load/key-{writer}", self.node(&leader).api);
-                let (http, root) = (self.http.clone(), self.root.clone());
+                let http = self.http.clone();
+                let root = self.root.clone();
                 tokio::spawn(async move {
                     for count in 0_u64.. {
                         let body = json!({ "value": count });

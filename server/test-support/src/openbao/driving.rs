@@ -2,16 +2,17 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Kind, Secret};
 
 use crate::openbao::Cluster;
 
-pub fn connection(cluster: &Cluster) -> Connection {
-    Connection {
+pub fn connection(cluster: &Cluster) -> ConnectionSettings {
+    ConnectionSettings {
         token: Some(Secret::new(cluster.operator.clone())),
         change_timeout: Duration::from_secs(10),
-        ..Connection::new(
+        ..ConnectionSettings::new(
             "real",
             Kind::Openbao,
             cluster

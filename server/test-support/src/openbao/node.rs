@@ -6,10 +6,10 @@ use std::{
     process::Command,
 };
 
+use quorate_test_base::{ports, process::Process};
 use rustix::process::Signal;
 
-use super::{Certificate, Shape, partition::NetworkPartition};
-use crate::{ports, process::Process};
+use super::{Certificate, NodeIds, Shape, partition::NetworkPartition};
 
 /// The seal type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,7 +92,7 @@ impl Node {
             );
         }
         let mut storage = format!("  path = \"{}\"\n", data.display());
-        if !shape.random_ids {
+        if shape.node_ids == NodeIds::Fixed {
             storage += &format!("  node_id = \"{id}\"\n");
         }
         if !shape.default_timing {

@@ -52,10 +52,13 @@ impl NetworkPartition {
     pub async fn peer_proxy(&self, target: String, owner: &str) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let (network, owner) = (self.clone(), owner.to_owned());
+        let network = self.clone();
+        let owner = owner.to_owned();
         tokio::spawn(async move {
             while let Ok((near, from)) = listener.accept().await {
-                let (network, target, owner) = (network.clone(), target.clone(), owner.clone());
+                let network = network.clone();
+                let target = target.clone();
+                let owner = owner.clone();
                 tokio::spawn(async move { network.forward(near, from, target, owner).await });
             }
         });
@@ -86,7 +89,7 @@ impl NetworkPartition {
             let open = fs::read_dir(format!("/proc/{pid}/fd"));
             let mut files = open.into_iter().flatten().flatten();
             files.any(|file| {
-                fs::read_link(file.path()).is_ok_and(|it| it.as_os_str() == socket.as_str())
+                fs::read_link(file.path()).is_ok_and(|target| target.as_os_str() == socket.as_str())
             })
         };
         let mut found = processes.into_iter().filter(|(pid, _)| has_socket(pid));

@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Kind, MemberId, Observation, Secret};
 
 use crate::{
@@ -10,11 +11,11 @@ use crate::{
     openraft::{Cluster, TOKEN},
 };
 
-pub fn connection(seeds: Vec<String>) -> Connection {
-    Connection {
+pub fn connection(seeds: Vec<String>) -> ConnectionSettings {
+    ConnectionSettings {
         token: Some(Secret::new(TOKEN)),
         change_timeout: Duration::from_secs(10),
-        ..Connection::new("agents", Kind::Agent, seeds)
+        ..ConnectionSettings::new("agents", Kind::Agent, seeds)
     }
 }
 
@@ -34,10 +35,12 @@ pub fn id(member: u64) -> MemberId {
 pub async fn settled(driver: &Arc<dyn Driver>) -> Observation {
     observe_until(driver, "the leader has heard of all", 60, |observation| {
         let fresh = |age: Option<u64>| age.is_some_and(|age| age < 300);
-        let mut others = observation.progress.values();
         claims(observation).len() == 1
             && observation.progress.len() == 3
-            && others.all(|other| fresh(other.last_contact_ms))
+            && observation
+                .progress
+                .values()
+                .all(|other| fresh(other.last_contact_ms))
     })
     .await
 }

@@ -11,12 +11,12 @@ use std::{
 use futures::future::join_all;
 use openraft::RaftMetrics;
 use quorate_demo::types::TypeConfig;
+use quorate_test_base::{ports, process, tools, wait};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::TOKEN;
-use crate::{ports, process, tools, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -164,7 +164,9 @@ impl Processes {
 
     /// Writes until this many entries are acknowledged. Follows the leader if it changes.
     pub async fn write(&self, id: u64, entries: u64) {
-        let (start, mut leader, mut written) = (Instant::now(), self.url(id), 0);
+        let start = Instant::now();
+        let mut leader = self.url(id);
+        let mut written = 0;
         while written < entries {
             assert!(start.elapsed() < TIMEOUT, "{written} entries were taken");
             let put = |key: u64| {

@@ -3,9 +3,8 @@
 
 use std::{env, fs};
 
+use quorate_test_base::tools;
 use serde_json::Value;
-
-use crate::tools;
 
 /// Contains the path of the file, absolute or relative to the checkout.
 const VARIABLE: &str = "QUORATE_OPENZITI_DESCRIPTION";
@@ -43,7 +42,9 @@ impl Description {
     /// The schema of the request body.
     pub fn body(&self, operation: &Value) -> Option<Value> {
         let parameters = operation.get("parameters")?.as_array()?;
-        let body = parameters.iter().find(|it| it["in"] == "body")?;
+        let body = parameters
+            .iter()
+            .find(|parameter| parameter["in"] == "body")?;
         Some(body["schema"].clone())
     }
 

@@ -14,13 +14,25 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{
-    routes::{Controller, answer, empty, problem, unauthorized},
+    controller::{Controller, answer, empty, problem, unauthorized},
     server::Caller,
 };
 
+#[derive(Clone, Copy)]
+pub struct UserPassword {
+    pub username: &'static str,
+    pub password: &'static str,
+}
+
 /// An administrator, and a user without permissions.
-pub const ADMINISTRATOR: (&str, &str) = ("quorate", "correct horse battery");
-pub const NOBODY: (&str, &str) = ("reader", "staple");
+pub const ADMINISTRATOR: UserPassword = UserPassword {
+    username: "quorate",
+    password: "correct horse battery",
+};
+pub const NOBODY: UserPassword = UserPassword {
+    username: "reader",
+    password: "staple",
+};
 
 pub fn routes() -> Router<Controller> {
     Router::new()
@@ -67,15 +79,14 @@ pub fn identity_name(
         return None;
     }
     match method {
-        "password" => {
-            let credentials = (body["username"].as_str()?, body["password"].as_str()?);
-            let is_valid = [ADMINISTRATOR, NOBODY].contains(&credentials);
-            is_valid.then(|| credentials.0.to_owned())
-        }
+        "password" => [ADMINISTRATOR, NOBODY]
+            .iter()
+            .find(|user| body["username"] == user.username && body["password"] == user.password)
+            .map(|user| user.username.to_owned()),
         "cert" => {
             let shown = caller.certificate.as_ref()?;
             let is_valid = *shown == controller.access.administrator;
-            is_valid.then(|| ADMINISTRATOR.0.to_owned())
+            is_valid.then(|| ADMINISTRATOR.username.to_owned())
         }
         _ => None,
     }
@@ -172,7 +183,8 @@ async fn controllers(
             })
         })
         .collect();
-    let (limit, offset) = (page.limit.unwrap_or(10), page.offset.unwrap_or(0));
+    let limit = page.limit.unwrap_or(10);
+    let offset = page.offset.unwrap_or(0);
     let total = lines.len();
     let shown: Vec<Value> = lines.into_iter().skip(offset).take(limit).collect();
     answer(

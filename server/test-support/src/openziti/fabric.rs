@@ -13,8 +13,8 @@ use axum::{
 use serde_json::{Value, json};
 
 use super::{
+    controller::{Controller, answer, broken, empty, problem, problem_body, unauthorized},
     edge::{ADMINISTRATOR, caller},
-    routes::{Controller, answer, broken, empty, problem, problem_body, unauthorized},
     simulation::{Node, OneTimeFault, State as Cluster},
 };
 
@@ -32,7 +32,7 @@ pub fn routes() -> Router<Controller> {
 }
 
 fn is_administrator(controller: &Controller, headers: &HeaderMap) -> bool {
-    caller(controller, headers).as_deref() == Some(ADMINISTRATOR.0)
+    caller(controller, headers).as_deref() == Some(ADMINISTRATOR.username)
 }
 
 fn rows(state: &Cluster, id: &str) -> Vec<Value> {
@@ -160,7 +160,8 @@ async fn apply_change(controller: Controller, change: Change) -> Response {
     let Some(leader) = leader else {
         return problem(503, "CLUSTER_NO_LEADER", "The cluster has no leader", None);
     };
-    let (doing, at) = (change.clone(), leader.clone());
+    let doing = change.clone();
+    let at = leader.clone();
     let on = controller.clone();
     // The change continues after the request is cancelled.
     let running = tokio::spawn(async move { doing.at(&on, &at).await });

@@ -2,7 +2,6 @@
 //! every controller.
 
 use std::{
-    collections::BTreeMap,
     sync::{PoisonError, atomic::Ordering},
     time::Instant,
 };
@@ -19,21 +18,10 @@ use serde_json::json;
 use sha2::{Digest, Sha256};
 
 use super::{
+    controller::{AuthorizationRequests, Controller, Fields, answer, problem},
     edge::{identity_name, random_token},
-    routes::{Controller, answer, problem},
     server::Caller,
 };
-
-type Fields = BTreeMap<String, String>;
-
-/// The pending authorizations of one controller.
-#[derive(Default)]
-pub struct AuthorizationRequests {
-    started: BTreeMap<String, Fields>,
-    authenticated: BTreeMap<String, (Fields, String)>,
-    codes: BTreeMap<String, (Fields, String)>,
-    refreshes: BTreeMap<String, String>,
-}
 
 pub fn routes() -> Router<Controller> {
     Router::new()
@@ -107,7 +95,9 @@ async fn login(
     Form(fields): Form<Fields>,
 ) -> Response {
     controller.access.sign_ins.fetch_add(1, Ordering::SeqCst);
-    let accepts = headers.get("accept").and_then(|it| it.to_str().ok());
+    let accepts = headers
+        .get("accept")
+        .and_then(|header| header.to_str().ok());
     if accepts != Some("application/json") {
         return problem(
             406,
@@ -165,7 +155,8 @@ async fn callback(State(controller): State<Controller>, Query(fields): Query<Fie
         return problem(404, "NOT_FOUND", "no such request", None);
     };
     let code = random_token();
-    let (back, state) = (started["redirect_uri"].clone(), started["state"].clone());
+    let back = started["redirect_uri"].clone();
+    let state = started["state"].clone();
     requests(&controller)
         .codes
         .insert(code.clone(), (started, name));
@@ -190,7 +181,8 @@ async fn token(State(controller): State<Controller>, Form(fields): Form<Fields>)
     let Some(name) = name else {
         return answer(400, json!({ "error": "invalid_grant" }));
     };
-    let (access, refresh) = (random_token(), random_token());
+    let access = random_token();
+    let refresh = random_token();
     let key = format!("oidc/{access}");
     let token_lifetime = controller.access.token_lifetime;
     let session = (name.clone(), Instant::now() + token_lifetime);

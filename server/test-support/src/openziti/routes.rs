@@ -1,54 +1,21 @@
 //! The middleware of all calls: simulates frozen and slow controllers and records the exchanges.
 
-use std::{
-    sync::{Arc, Mutex, PoisonError},
-    time::Duration,
-};
+use std::{sync::PoisonError, time::Duration};
 
 use axum::{
-    Json, Router,
-    body::{Body, Bytes, to_bytes},
+    Router,
+    body::{Body, to_bytes},
     extract::{Request, State},
-    http::StatusCode,
     middleware::{Next, from_fn_with_state},
-    response::{IntoResponse, Response},
+    response::Response,
 };
-use serde_json::{Value, json};
 
-use super::{edge, fabric, provider, server::wait_while_frozen, simulation::Simulation, socket};
-
-/// One request and its response, as sent.
-#[derive(Clone, Debug)]
-pub struct Exchange {
-    pub node: String,
-    pub method: String,
-    pub path: String,
-    pub request: Option<Value>,
-    pub status: u16,
-    pub answer: Bytes,
-}
-
-/// The shared state of a controller's handlers.
-#[derive(Clone)]
-pub struct Controller {
-    pub id: String,
-    pub simulation: Simulation,
-    pub access: Arc<Access>,
-    pub exchanges: Arc<Mutex<Vec<Exchange>>>,
-    pub requests: Arc<Mutex<provider::AuthorizationRequests>>,
-}
-
-/// The sign-in settings.
-pub struct Access {
-    pub oidc: bool,
-    pub multi_factor: bool,
-    /// The lifetime of sessions and tokens.
-    pub token_lifetime: Duration,
-    /// The certificate (DER) of the administrator.
-    pub administrator: Vec<u8>,
-    /// The number of sign-in attempts.
-    pub sign_ins: std::sync::atomic::AtomicUsize,
-}
+use super::{
+    controller::{Controller, Exchange, answer, broken, problem},
+    edge, fabric, provider,
+    server::wait_while_frozen,
+    socket,
+};
 
 pub fn routes(controller: Controller) -> Router {
     Router::new()
@@ -84,7 +51,8 @@ async fn record_exchange(
     let (head, body) = request.into_parts();
     let body = to_bytes(body, 1024 * 1024).await.unwrap_or_default();
     let sent_body = serde_json::from_slice(&body).ok();
-    let (method, path) = (head.method.to_string(), head.uri.path().to_owned());
+    let method = head.method.to_string();
+    let path = head.uri.path().to_owned();
     let cut_off = simulation.state().timings.cut_off;
     let request = Request::from_parts(head, Body::from(body));
     let response = match tokio::time::timeout(cut_off, next.run(request)).await {
@@ -114,44 +82,4 @@ async fn record_exchange(
         exchanges.push(exchange);
     }
     Response::from_parts(head, Body::from(answer))
-}
-
-/// A body that breaks off.
-pub fn broken() -> Body {
-    let failing = futures::stream::iter([
-        Ok(Bytes::from_static(b"{\"da")),
-        Err(std::io::Error::other("the connection breaks here")),
-    ]);
-    Body::from_stream(failing)
-}
-
-/// An empty successful response.
-pub fn empty(status: u16) -> Response {
-    answer(status, json!({ "data": {}, "meta": {} }))
-}
-
-pub fn answer(status: u16, body: Value) -> Response {
-    let status = StatusCode::from_u16(status).unwrap();
-    (status, Json(body)).into_response()
-}
-
-pub fn problem(status: u16, code: &str, message: &str, cause: Option<&str>) -> Response {
-    answer(status, problem_body(code, message, cause))
-}
-
-pub fn problem_body(code: &str, message: &str, cause: Option<&str>) -> Value {
-    let mut error = json!({ "code": code, "message": message, "requestId": "abc123" });
-    if let Some(cause) = cause {
-        error["cause"] = json!({ "code": "UNHANDLED", "message": cause });
-    }
-    json!({ "error": error, "meta": { "apiEnrollmentVersion": "0.0.1", "apiVersion": "0.0.1" } })
-}
-
-pub fn unauthorized() -> Response {
-    problem(
-        401,
-        "UNAUTHORIZED",
-        "The request could not be completed. The session is not authorized or the credentials are invalid",
-        None,
-    )
 }

@@ -8,6 +8,7 @@ use axum::{
     extract::connect_info::Connected,
     serve::{IncomingStream, Listener},
 };
+use quorate_test_base::{ports, wait};
 use rustls::ServerConfig;
 use tokio::{
     io::DuplexStream,
@@ -18,7 +19,6 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 
 use super::simulation::{ProcessState, Simulation};
-use crate::{ports, wait};
 
 /// The client and its certificate, if any.
 #[derive(Clone, Debug, Default)]
@@ -99,14 +99,17 @@ impl Server {
 
     fn accept(&mut self, listener: TcpListener) {
         let acceptor = TlsAcceptor::from(Arc::clone(&self.tls));
-        let (admit, simulation, id) =
-            (self.admit.clone(), self.simulation.clone(), self.id.clone());
+        let admit = self.admit.clone();
+        let simulation = self.simulation.clone();
+        let id = self.id.clone();
         self.accepting = Some(tokio::spawn(async move {
             // The connections end with this task.
             let mut connections = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
-                let (acceptor, admit) = (acceptor.clone(), admit.clone());
-                let (simulation, id) = (simulation.clone(), id.clone());
+                let acceptor = acceptor.clone();
+                let admit = admit.clone();
+                let simulation = simulation.clone();
+                let id = id.clone();
                 connections.spawn(async move {
                     wait_while_frozen(&simulation, &id).await;
                     accept_tls(stream, acceptor, admit).await;

@@ -360,7 +360,9 @@ impl State {
     /// Replicates the configuration and the log, and updates the leader that each controller
     /// follows.
     pub fn replicate(&mut self) {
-        let (config, log, leader) = (self.config.clone(), self.log, self.leader.clone());
+        let config = self.config.clone();
+        let log = self.log;
+        let leader = self.leader.clone();
         let election = self.timings.election;
         let ids: Vec<String> = self.nodes.keys().cloned().collect();
         for id in ids {

@@ -13,8 +13,8 @@ use axum::{
 use serde_json::Value;
 
 use super::{
+    controller::{Controller, unauthorized},
     edge::caller,
-    routes::{Controller, unauthorized},
     simulation::ProcessState,
 };
 
@@ -44,7 +44,7 @@ async fn serve(controller: Controller, mut socket: WebSocket) {
                 Some(Ok(Message::Binary(bytes))) => {
                     let Some((sequence, body)) = request(&bytes) else { return };
                     let types = body["subscriptions"].as_array().cloned().unwrap_or_default();
-                    subscribed = types.iter().any(|it| it["type"] == "cluster");
+                    subscribed = types.iter().any(|subscription| subscription["type"] == "cluster");
                     let headers = [
                         (1_i32, sequence.to_le_bytes().to_vec()),
                         (2, vec![u8::from(subscribed)]),

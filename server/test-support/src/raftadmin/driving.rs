@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use quorate_domain::lag;
-use quorate_drivers::{Applied, Driver, connect};
+use quorate_driver_api::{Applied, Driver};
+use quorate_drivers::connect;
 use quorate_model::{Action, MemberId, Observation, Role};
+use quorate_test_base::wait;
 use serde_json::Value;
 
 use crate::{
@@ -13,7 +15,6 @@ use crate::{
         raftadmin::connection,
     },
     raftadmin::Nodes,
-    wait,
 };
 
 pub fn driver(seeds: Vec<String>) -> Arc<dyn Driver> {
@@ -38,7 +39,10 @@ pub async fn settled(driver: &Arc<dyn Driver>) -> Observation {
                 return false;
             };
             observation.nodes.iter().all(|node| {
-                let named = node.says.as_ref().and_then(|it| it.names_leader.as_ref());
+                let named = node
+                    .says
+                    .as_ref()
+                    .and_then(|report| report.names_leader.as_ref());
                 named.is_some_and(|named| named.as_str() == leader)
             })
         },
@@ -164,14 +168,16 @@ pub async fn assert_report_matches(driver: &Arc<dyn Driver>, nodes: &Nodes) {
         "a stable leader",
         wait::seconds(TIMEOUT_SECONDS).every_ms(0),
         async || {
-            let (before, observation, after) = (
-                raft_status().await,
-                driver.observe(DEADLINE).await,
-                raft_status().await,
-            );
+            let before = raft_status().await;
+            let observation = driver.observe(DEADLINE).await;
+            let after = raft_status().await;
             let leadership = |raft_status: &[(String, Value)]| {
-                let of = |it: &Value| (it["stats"]["term"].clone(), it["leader"].clone());
-                raft_status.iter().map(|(_, it)| of(it)).collect::<Vec<_>>()
+                let of =
+                    |status: &Value| (status["stats"]["term"].clone(), status["leader"].clone());
+                raft_status
+                    .iter()
+                    .map(|(_, status)| of(status))
+                    .collect::<Vec<_>>()
             };
             let answered = observation.nodes.iter().all(|node| node.answered());
             if leadership(&before) == leadership(&after)
@@ -208,7 +214,7 @@ pub async fn assert_report_matches(driver: &Arc<dyn Driver>, nodes: &Nodes) {
     }
     let (_, led) = before
         .iter()
-        .find(|(it, _)| *it == leader(&observation))
+        .find(|(id, _)| *id == leader(&observation))
         .unwrap();
     let theirs = led["servers"].as_array().unwrap();
     assert_eq!(theirs.len(), membership.members.len());

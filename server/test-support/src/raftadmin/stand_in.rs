@@ -11,11 +11,10 @@ use std::{
 use bytes::Bytes;
 use h2::server::SendResponse;
 use prost::Message;
+use quorate_test_base::tools;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
-
-use crate::tools;
 
 pub const FOLDER: &str = "raftadmin-1.2.1";
 
@@ -59,8 +58,10 @@ impl StandIn {
     pub async fn start_at(address: &str) -> Self {
         let listener = TcpListener::bind((address, 0)).await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let (table, received_calls) = (Arc::<Mutex<Table>>::default(), Arc::default());
-        let (answers, calls) = (Arc::clone(&table), Arc::clone(&received_calls));
+        let table = Arc::<Mutex<Table>>::default();
+        let received_calls = Arc::default();
+        let answers = Arc::clone(&table);
+        let calls = Arc::clone(&received_calls);
         let running = tokio::spawn(async move {
             loop {
                 let (socket, _) = listener.accept().await.unwrap();
@@ -106,7 +107,8 @@ async fn serve(
         return;
     };
     while let Some(Ok((request, respond))) = connection.accept().await {
-        let (table, received_calls) = (Arc::clone(&table), Arc::clone(&received_calls));
+        let table = Arc::clone(&table);
+        let received_calls = Arc::clone(&received_calls);
         tokio::spawn(async move {
             let method = request
                 .uri()
@@ -271,7 +273,8 @@ impl RecordedCluster {
     /// Starts the voters a, b and c with the leader a, and the learner d.
     pub async fn start() -> Self {
         let members = recording("members");
-        let (mut nodes, mut address_map) = (BTreeMap::new(), BTreeMap::new());
+        let mut nodes = BTreeMap::new();
+        let mut address_map = BTreeMap::new();
         for (id, address) in members.as_object().unwrap() {
             let node = StandIn::start().await;
             address_map.insert(address.as_str().unwrap().to_owned(), node.address.clone());

@@ -9,7 +9,7 @@ use std::{
 };
 
 use quorate::identity::{IdentityError, KeyLocation, KeyTimeouts, Preset};
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 use serde_json::json;
 
 use super::{NOW, Signer, ask, claims, expecting, keys};
@@ -43,7 +43,8 @@ fn short_timeouts() -> KeyTimeouts {
 
 #[tokio::test]
 async fn rotated_keys_overlap_and_revoked_key_is_rejected() {
-    let (old, new) = (Signer::new("old"), Signer::new("new"));
+    let old = Signer::new("old");
+    let new = Signer::new("new");
     let set = |signers: &[&Signer]| {
         json!({ "keys": signers.iter().map(|signer| signer.jwk()).collect::<Vec<_>>() }).to_string()
     };

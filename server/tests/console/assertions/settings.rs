@@ -72,12 +72,12 @@ fn rejects_incomplete_assertion_configuration() {
             "identity.grants[0].clusters: is empty",
         ),
     ] {
-        let problems = Configuration::parse(&format!("{base}{text}"), [])
+        let errors = Configuration::parse(&format!("{base}{text}"), [])
             .unwrap_err()
-            .problems;
+            .messages;
         assert!(
-            problems.iter().any(|line| line.starts_with(expected)),
-            "{text}\n{problems:#?}"
+            errors.iter().any(|line| line.starts_with(expected)),
+            "{text}\n{errors:#?}"
         );
     }
 }

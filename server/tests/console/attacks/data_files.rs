@@ -3,8 +3,8 @@
 use std::{fs, os::unix::fs::FileExt as _, path::Path, process::Command};
 
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, client, json as body_of};
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Connection as _, SqliteConnection};
 
@@ -45,8 +45,12 @@ async fn issue(program: &Program, token: &str, code: &str) -> Option<Value> {
     let response = request.bearer_auth(token).send().await.unwrap();
     assert_eq!(response.status(), 200);
     let issues = body_of(response).await;
-    let mut issues = issues["items"].as_array().unwrap().iter();
-    issues.find(|issue| issue["code"] == code).cloned()
+    issues["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|issue| issue["code"] == code)
+        .cloned()
 }
 
 async fn until_not_ready(program: &Program) {
@@ -81,7 +85,8 @@ async fn follow_advice(site: &Site, advice: &str) {
 }
 
 async fn assert_change_starts(program: &Program, token: &str) {
-    let (http, action) = (client(), json!({ "action": "snapshot" }));
+    let http = client();
+    let action = json!({ "action": "snapshot" });
     assert_eq!(program.change(&http, token, &action).await.status(), 202);
 }
 

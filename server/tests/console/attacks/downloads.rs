@@ -2,8 +2,8 @@
 
 use quorate::configuration::Configuration;
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{Form as _, Running, cookie, json};
-use quorate_test_support::wait;
 
 use crate::step_up::{attribute, audit_entries_of, location};
 
@@ -67,6 +67,12 @@ async fn each_download_needs_its_own_step_up() {
 
     let entries = audit_entries_of(&console, "snapshot_downloaded").await;
     let is_proved = |seen: &serde_json::Value| seen["step_up"]["method"] == "password";
-    assert_eq!(entries.iter().filter(|it| is_proved(&it.seen)).count(), 1);
+    assert_eq!(
+        entries
+            .iter()
+            .filter(|entry| is_proved(&entry.seen))
+            .count(),
+        1
+    );
     console.stop().await;
 }

@@ -9,8 +9,8 @@ use std::{
 
 use quorate_model::AccessRole;
 use quorate_object_storage::StorageSettings;
+use quorate_test_base::wait;
 use quorate_test_console::console::client;
-use quorate_test_support::wait;
 use url::Url;
 
 use crate::program::{ADMIN, Site};
@@ -26,7 +26,8 @@ async fn storage_follows_no_links() {
     const OBJECT: &str = "snapshots/blue/1.json";
     for link in ["snapshots", "snapshots/blue", OBJECT] {
         let folder = tempfile::tempdir().unwrap();
-        let [inside, outside, upload] = ["in", "out", "upload"].map(|it| folder.path().join(it));
+        let [inside, outside, upload] =
+            ["in", "out", "upload"].map(|name| folder.path().join(name));
         fs::create_dir_all(outside.join("snapshots/blue")).unwrap();
         fs::write(outside.join(OBJECT), SECRET).unwrap();
         fs::write(&upload, "new").unwrap();
@@ -108,8 +109,10 @@ mod needs_root {
 
     /// Runs each kind of command that opens the data directory. All must fail; returns their errors.
     fn errors_of_commands(site: &Site) -> Vec<String> {
-        let (data, configuration) = (site.data(), site.configuration());
-        let (data, configuration) = (data.to_str().unwrap(), configuration.to_str().unwrap());
+        let data = site.data();
+        let configuration = site.configuration();
+        let data = data.to_str().unwrap();
+        let configuration = configuration.to_str().unwrap();
         let commands: [&[&str]; 4] = [
             &["serve", "--config", configuration],
             &["token", "list", "--data", data],
@@ -174,7 +177,8 @@ mod needs_root {
         for (link, is_hard) in [("logs/copy", false), ("logs", false), ("logs/copy", true)] {
             let folder = tempfile::tempdir().unwrap();
             let [foreign, of_root] = ["foreign", "root"].map(|name| folder.path().join(name));
-            let (victim, planted) = (of_root.join("logs/copy"), foreign.join(link));
+            let victim = of_root.join("logs/copy");
+            let planted = foreign.join(link);
             for file in [&victim, &planted] {
                 fs::create_dir_all(file.parent().unwrap()).unwrap();
             }
@@ -250,7 +254,8 @@ mod needs_root {
             },
         ];
         for attack in attacks {
-            let (site, of_root) = (Site::new(""), tempfile::tempdir().unwrap());
+            let site = Site::new("");
+            let of_root = tempfile::tempdir().unwrap();
             attack(&site.data(), of_root.path());
             for error in errors_of_commands(&site) {
                 assert!(error.contains("root does not use"), "{error}");

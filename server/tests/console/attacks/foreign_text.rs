@@ -8,8 +8,8 @@ use std::{
 use axum::{Router, http::StatusCode};
 use quorate::{configuration::Configuration, console::notifications::receivers};
 use quorate_model::{AccessRole, ClusterSelector, Grant};
+use quorate_test_base::wait;
 use quorate_test_console::console::{CLUSTER, Running, client};
-use quorate_test_support::wait;
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 

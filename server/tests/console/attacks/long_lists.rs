@@ -16,9 +16,10 @@ async fn fill(console: &Running) {
     let fill = sqlx::query(
         "WITH RECURSIVE numbers (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 43203)
          INSERT INTO snapshots (id, cluster, document)
-         SELECT printf('%05d', n), iif(n > 3, 'busy-' || (n % 20), ?1), iif(n > 3, '0', json_object(
+         SELECT printf('%05d', n), iif(n > 3, 'busy-' || (n % 20), ?1), iif(n > 3, '0',
+             json_object('version', 1, 'data', json_object(
              'id', printf('%05d', n), 'cluster', ?1, 'change', printf('%05d', n),
-             'at', '2026-01-01T00:00:00.000Z', 'here', json('false'), 'copies', json_array()))
+             'at', '2026-01-01T00:00:00.000Z', 'here', json('false'), 'copies', json_array())))
          FROM numbers",
     );
     fill.bind(CLUSTER).execute(&mut store).await.unwrap();
@@ -30,7 +31,8 @@ async fn viewer_of(console: &Running, cluster: &str) -> String {
         selector: quorate_model::ClusterSelector::new(&[cluster], &[]),
         ..Grant::everywhere(AccessRole::Viewer)
     };
-    let (control, life) = (&console.control, Duration::from_secs(3_600));
+    let control = &console.control;
+    let life = Duration::from_secs(3_600);
     let machine = control.access.command_line_operator();
     let created = control
         .accounts

@@ -2,12 +2,12 @@
 
 use std::{path::Path, process::Command, sync::Arc, time::Duration};
 
-use quorate::console::Settings;
+use quorate::console::ConsoleSettings;
 use quorate_control::{CopyKind, FileSink, SinkSettings, everywhere};
 use quorate_domain::approval::Rule;
 use quorate_model::{AccessRole, Verb};
-use quorate_test_console::console::{Form as _, Running, cookie, json};
-use quorate_test_support::wait;
+use quorate_test_base::wait;
+use quorate_test_console::console::{ConsoleParts, Form as _, Running, cookie, json};
 use serde_json::{Value, json as body};
 
 use crate::{
@@ -43,8 +43,8 @@ fn run(commands: &str, folder: &Path) -> String {
 }
 
 /// With a copy in `file`, and one approval for each promotion.
-fn copying(file: &Path, kind: CopyKind) -> impl Fn(&mut Settings) + Copy {
-    move |settings: &mut Settings| {
+fn copying(file: &Path, kind: CopyKind) -> impl Fn(&mut ConsoleSettings) + Copy {
+    move |settings: &mut ConsoleSettings| {
         let mut sink = SinkSettings::new("share");
         sink.kind = kind;
         settings.copies = vec![Arc::new(FileSink::with(file.to_owned(), sink))];
@@ -59,16 +59,17 @@ fn copying(file: &Path, kind: CopyKind) -> impl Fn(&mut Settings) + Copy {
 }
 
 /// Stops the console, and waits for its connections: they close a moment later, which changes its files.
-async fn closed(console: Running) -> (tempfile::TempDir, quorate_simulated::Cluster) {
+async fn closed(console: Running) -> ConsoleParts {
     let stopped = console.stopped().await;
     wait::until("all files are closed", wait::DEFAULT, async || {
         let open = std::fs::read_dir("/proc/self/fd").unwrap().flatten();
-        let mut files = open.filter_map(|it| std::fs::read_link(it.path()).ok());
+        let mut files = open.filter_map(|entry| std::fs::read_link(entry.path()).ok());
         // A connection that was cancelled while it opened has a thread before it has a file.
         let threads = std::fs::read_dir("/proc/self/task").unwrap().flatten();
-        let mut names = threads.flat_map(|it| std::fs::read_to_string(it.path().join("comm")));
+        let mut names =
+            threads.flat_map(|thread| std::fs::read_to_string(thread.path().join("comm")));
         !names.any(|name| name.starts_with("sqlx-sqlite"))
-            && !files.any(|file| file.starts_with(stopped.0.path()))
+            && !files.any(|file| file.starts_with(stopped.data.path()))
     })
     .await;
     stopped
@@ -77,17 +78,17 @@ async fn closed(console: Running) -> (tempfile::TempDir, quorate_simulated::Clus
 /// Backs up, lets the console run with `meanwhile`, and restores the backup after `before_start`.
 async fn restored(
     console: Running,
-    configure: impl Fn(&mut Settings) + Copy,
+    configure: impl Fn(&mut ConsoleSettings) + Copy,
     meanwhile: impl AsyncFnOnce(&Running),
     before_start: impl FnOnce(&Path),
 ) -> Running {
     let stopped = closed(console).await;
-    run("cp -a data earlier", stopped.0.path());
+    run("cp -a data earlier", stopped.data.path());
     let console = Running::on(stopped, configure).await;
     meanwhile(&console).await;
     let stopped = closed(console).await;
-    run("mv data later; mv earlier data", stopped.0.path());
-    before_start(&stopped.0.path().join("data"));
+    run("mv data later; mv earlier data", stopped.data.path());
+    before_start(&stopped.data.path().join("data"));
     Running::on(stopped, configure).await
 }
 
@@ -112,7 +113,8 @@ async fn restore_suspends_access_until_confirmed_on_server() {
         let console = Running::with(configure).await;
         let machine = console.control.access.command_line_operator();
         let token = console.token(AccessRole::Admin).await;
-        let (grants, life) = (everywhere(&[AccessRole::Admin]), Duration::from_secs(3_600));
+        let grants = everywhere(&[AccessRole::Admin]);
+        let life = Duration::from_secs(3_600);
         let accounts = &console.control.accounts;
         let made = accounts.create_token(&machine, "old-deploy", grants, life);
         let leaked = made.await.unwrap().1.reveal().to_owned();
@@ -125,7 +127,7 @@ async fn restore_suspends_access_until_confirmed_on_server() {
         let remove_access = async |console: &Running| {
             let accounts = &console.control.accounts;
             accounts.revoke_token(&machine, "old-deploy").await.unwrap();
-            let disabled = accounts.disable(&machine, "former-admin", true);
+            let disabled = accounts.disable(&machine, "former-admin");
             disabled.await.unwrap();
         };
         let console = restored(console, configure, remove_access, |_| {}).await;
@@ -187,7 +189,8 @@ async fn restore_suspends_access_until_confirmed_on_server() {
 async fn restore_is_noticed_when_copy_returns() {
     for kind in KINDS {
         let machine = tempfile::tempdir().unwrap();
-        let (share, away) = (machine.path().join("share"), machine.path().join("away"));
+        let share = machine.path().join("share");
+        let away = machine.path().join("away");
         std::fs::create_dir(&share).unwrap();
         let file = share.join("copy");
         let configure = copying(&file, kind);
@@ -286,7 +289,7 @@ async fn request_approval(
 async fn key_without_its_log_blocks_changes() {
     let stopped = Running::start().await.stopped().await;
     for name in ["quorate.db", "quorate-audit.db"] {
-        let file = stopped.0.path().join("data").join(name);
+        let file = stopped.data.path().join("data").join(name);
         std::fs::remove_file(&file).unwrap();
         for ending in ["db-wal", "db-shm"] {
             let _may_be_missing = std::fs::remove_file(file.with_extension(ending));
@@ -316,7 +319,7 @@ async fn malformed_line_neither_causes_nor_hides_suspension() {
     let console = Running::with(configure).await;
     let token = console.token(AccessRole::Admin).await;
     let stopped = console.stopped().await;
-    append_line(stopped.0.path());
+    append_line(stopped.data.path());
     let console = Running::on(stopped, configure).await;
     assert_eq!(read_status(&console, &token).await, 200);
     let console = restored(console, configure, async |_| {}, append_line).await;

@@ -26,7 +26,7 @@ const TABLES: [(&str, &str); 5] = [
 fn parse(tables: &str) -> Result<Configuration, Vec<String>> {
     let site = Site::new(&format!("{TAGGED}{tables}"));
     let text = std::fs::read_to_string(site.configuration()).unwrap();
-    Configuration::parse(&text, []).map_err(|error| error.problems)
+    Configuration::parse(&text, []).map_err(|error| error.messages)
 }
 
 #[test]
@@ -43,13 +43,13 @@ fn tags_narrow_the_clusters_in_every_table() {
             ("clusters = [\"lvie\"]", Some("there is no cluster")),
             ("tags = [\"prdo\"]", Some("no cluster has the tag")),
         ] {
-            let mut problems = parse(&format!("{table}{keys}")).err().unwrap_or_default();
-            problems.retain(|problem| problem.starts_with(path));
+            let mut errors = parse(&format!("{table}{keys}")).err().unwrap_or_default();
+            errors.retain(|error| error.starts_with(path));
             let is_expected = match expected {
-                None => problems.is_empty(),
-                Some(text) => problems.iter().any(|problem| problem.contains(text)),
+                None => errors.is_empty(),
+                Some(text) => errors.iter().any(|error| error.contains(text)),
             };
-            assert!(is_expected, "{path} with {keys}: {problems:?}");
+            assert!(is_expected, "{path} with {keys}: {errors:?}");
         }
     }
     let configuration = parse(&format!("{SCHEDULE}clusters = [\"*\"]\ntags = [\"prod\"]")).unwrap();
@@ -62,7 +62,7 @@ fn tags_narrow_the_clusters_in_every_table() {
 fn rejects_schedule_into_storage_of_other_clusters() {
     let tables = format!("{STORAGE}tags = [\"prod\"]\n{SCHEDULE}storage = [\"local\"]\n");
     assert!(parse(&format!("{tables}clusters = [\"live\"]")).is_ok());
-    let problems = parse(&format!("{tables}clusters = [\"*\"]")).unwrap_err();
+    let errors = parse(&format!("{tables}clusters = [\"*\"]")).unwrap_err();
     let expected = "snapshots.schedules[0].storage: \"local\" is not for the cluster \"sim\"";
-    assert!(problems[0].starts_with(expected), "{problems:?}");
+    assert!(errors[0].starts_with(expected), "{errors:?}");
 }

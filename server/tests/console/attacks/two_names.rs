@@ -2,14 +2,14 @@
 
 use quorate::configuration::Configuration;
 
-/// The problems of a configuration with the clusters `a` and `b`; `more` belongs to `b`.
-fn problems(kind: &str, [a, b]: [&str; 2], more: &str) -> Vec<String> {
+/// The errors of a configuration with the clusters `a` and `b`; `more` belongs to `b`.
+fn errors(kind: &str, seeds: [&str; 2], more: &str) -> Vec<String> {
     let entry = |name: &str, seed: &str| {
         format!("[[clusters]]\nname = \"{name}\"\nkind = \"{kind}\"\nseeds = [\"{seed}\"]\n")
     };
-    let text = format!("{}{}{more}", entry("a", a), entry("b", b));
+    let text = format!("{}{}{more}", entry("a", seeds[0]), entry("b", seeds[1]));
     let error = Configuration::parse(&text, []).err();
-    error.map(|it| it.problems).unwrap_or_default()
+    error.map(|error| error.messages).unwrap_or_default()
 }
 
 #[test]
@@ -19,14 +19,14 @@ fn rejects_same_seed_under_two_names() {
         ["https://bao-1", "https://BAO-1:443/"],
         ["srv:_bao._tcp.example", "srv:_bao._tcp.example"],
     ] {
-        let found = problems("openbao", seeds, "");
+        let found = errors("openbao", seeds, "");
         let expected = "clusters[1].seeds: cluster \"a\" has one of these seeds too";
         assert!(
             found.len() == 1 && found[0].starts_with(expected),
             "{found:?}"
         );
-        assert!(problems("openbao", seeds, "read_only = true").is_empty());
+        assert!(errors("openbao", seeds, "read_only = true").is_empty());
     }
-    assert!(problems("openbao", ["https://bao-1:8200", "https://bao-1:8300"], "").is_empty());
-    assert!(problems("simulated", ["simulated:3:0"; 2], "").is_empty());
+    assert!(errors("openbao", ["https://bao-1:8200", "https://bao-1:8300"], "").is_empty());
+    assert!(errors("simulated", ["simulated:3:0"; 2], "").is_empty());
 }

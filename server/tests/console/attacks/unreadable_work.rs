@@ -1,8 +1,8 @@
 //! The advice for an unreadable maintenance and for an unreadable pause of policies.
 
 use quorate_model::{AccessRole, PolicyMode};
+use quorate_test_base::{stored::Part, wait};
 use quorate_test_console::console::Running;
-use quorate_test_support::{stored::Part, wait};
 use tokio::process::Command;
 
 use crate::{
@@ -60,7 +60,7 @@ async fn unreadable_pause_lasts_until_printed_command() {
         let stopped = console.stopped().await;
         Part::Store
             .execute(
-                &stopped.0.path().join("data"),
+                &stopped.data.path().join("data"),
                 "UPDATE policies SET state = '{'",
             )
             .await;

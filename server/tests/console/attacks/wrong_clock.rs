@@ -7,11 +7,9 @@ use std::{
 
 use quorate_control::Control;
 use quorate_model::{AccessRole, Source, Timestamp};
+use quorate_test_base::wait;
 use quorate_test_console::console::{Form as _, Running, client, json as body_of};
-use quorate_test_support::{
-    fake_clock::{DAY_SECONDS, FakeClock},
-    wait,
-};
+use quorate_test_support::fake_clock::{DAY_SECONDS, FakeClock};
 use serde_json::{Value, json};
 
 use crate::program::{ADMIN, Program, Site};
@@ -81,9 +79,11 @@ async fn assert_nothing_is_removed(program: &Program, token: &str) {
 /// The recorded jumps, rounded to days.
 async fn jumps(program: &Program, token: &str) -> Vec<i64> {
     let entries = items(program, token, "audit?limit=200").await;
-    let jumps = entries.iter().filter(|it| it["action"] == "clock_set");
-    let seconds = jumps.map(|it| it["seen"]["by_ms"].as_i64().unwrap() / 1_000);
-    let days = seconds.map(|it| (it + DAY_SECONDS / 2).div_euclid(DAY_SECONDS));
+    let jumps = entries
+        .iter()
+        .filter(|entry| entry["action"] == "clock_set");
+    let seconds = jumps.map(|jump| jump["seen"]["by_ms"].as_i64().unwrap() / 1_000);
+    let days = seconds.map(|seconds| (seconds + DAY_SECONDS / 2).div_euclid(DAY_SECONDS));
     days.collect()
 }
 
@@ -96,7 +96,9 @@ fn link_path(site: &Site, clock: &FakeClock, name: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clock_that_returns_revives_tokens_and_sessions() {
-    let (site, clock, http) = (Site::new(""), FakeClock::ahead_by(0), client());
+    let site = Site::new("");
+    let clock = FakeClock::ahead_by(0);
+    let http = client();
     let valid = site.account(ADMIN, AccessRole::Admin).await;
     let program = site.start(&clock.export_command()).await;
     let session = program.sign_in(&http, ADMIN).await.unwrap();
@@ -265,7 +267,11 @@ async fn lost_checked_time_does_not_confirm_clock() {
 async fn stop_saves_checked_time() {
     let console = Running::start().await;
     let file = console.data.path().join("data/checked-time.json");
-    let saved = || serde_json::from_slice::<Timestamp>(&std::fs::read(&file).unwrap()).unwrap();
+    let saved = || {
+        let stored: serde_json::Value =
+            serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();
+        Timestamp::parse(stored["data"].as_str().unwrap()).unwrap()
+    };
     let at_start = saved();
     let _stopped = console.stopped().await;
     assert!(saved() > at_start);

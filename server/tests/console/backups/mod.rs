@@ -12,11 +12,11 @@ use std::{
 use quorate::configuration::Configuration;
 use quorate_model::{AccessRole, PolicyMode};
 use quorate_object_storage::BackupName;
+use quorate_test_base::wait;
 use quorate_test_console::{
-    console::{Running, client, json as body_of},
+    console::{ConsoleParts, Running, client, json as body_of},
     object_storage::new_identity,
 };
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 use sqlx::{Connection as _, SqliteConnection};
 
@@ -31,7 +31,7 @@ use crate::{
 const OUT: &str = "quorate-backup.tar.gz";
 
 /// Runs a script in `folder`, where `quorate` gets the `option` with `path`. Returns the exit code and all output.
-fn shell(folder: &Path, (option, path): (&str, &Path), script: &str) -> (i32, String) {
+fn shell(folder: &Path, option: &str, path: &Path, script: &str) -> (i32, String) {
     let script = format!(
         "umask 000\nsudo() {{ \"$@\"; }}\nsystemctl() {{ :; }}\n\
          quorate() {{ \"$PROGRAM\" \"$@\" {option} \"$TARGET\"; }}\n{script}"
@@ -87,7 +87,7 @@ impl Elsewhere {
     #[track_caller]
     fn expect(&self, code: i32, site: &Site, script: &str) -> String {
         let configuration = site.configuration();
-        let (found, text) = shell(self.folder.path(), ("--config", &configuration), script);
+        let (found, text) = shell(self.folder.path(), "--config", &configuration, script);
         assert_eq!(found, code, "{script}: {text}");
         text
     }
@@ -100,7 +100,7 @@ impl Elsewhere {
 
     fn stored(&self) -> Vec<PathBuf> {
         let files = fs::read_dir(self.path("storage/backups")).unwrap();
-        let mut files: Vec<_> = files.map(|it| it.unwrap().path()).collect();
+        let mut files: Vec<_> = files.map(|entry| entry.unwrap().path()).collect();
         files.sort();
         files
     }
@@ -114,12 +114,13 @@ async fn items(program: &Program, token: &str, path: &str) -> Vec<Value> {
 
 async fn has_entry(program: &Program, token: &str, action: &str) -> bool {
     let entries = items(program, token, "audit?limit=200").await;
-    entries.iter().any(|it| it["action"] == action)
+    entries.iter().any(|entry| entry["action"] == action)
 }
 
 #[test]
 fn documented_backup_is_private() {
-    let (elsewhere, site) = (Elsewhere::new(), Site::new(""));
+    let elsewhere = Elsewhere::new();
+    let site = Site::new("");
     let back_up = documented("Back up to a file");
     assert!(
         elsewhere
@@ -128,7 +129,8 @@ fn documented_backup_is_private() {
     );
     elsewhere.token(&site, "old");
     elsewhere.expect(0, &site, back_up);
-    let (file, content) = (elsewhere.path(OUT), fs::read(elsewhere.path(OUT)).unwrap());
+    let file = elsewhere.path(OUT);
+    let content = fs::read(elsewhere.path(OUT)).unwrap();
     assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o600);
     assert!(
         elsewhere
@@ -179,7 +181,8 @@ async fn three_documented_commands_replace_lost_machine() {
     };
     let (program, ()) = tokio::join!(biased; site.start(""), acknowledge);
     assert!(has_entry(&program, &token, "backup_restored").await);
-    let (http, action) = (client(), json!({ "action": "snapshot" }));
+    let http = client();
+    let action = json!({ "action": "snapshot" });
     assert_eq!(program.change(&http, &token, &action).await.status(), 202);
     for (path, mode) in site.modes() {
         assert_eq!(mode & 0o077, 0, "{path:?}");
@@ -189,7 +192,8 @@ async fn three_documented_commands_replace_lost_machine() {
 #[tokio::test(flavor = "multi_thread")]
 async fn refused_restore_leaves_installation_alone() {
     let elsewhere = Elsewhere::new();
-    let (site, other) = (Site::new(&elsewhere.storage()), Site::new(""));
+    let site = Site::new(&elsewhere.storage());
+    let other = Site::new("");
     let program = site.start("").await;
     let key = &elsewhere.recipient;
     let back_up = format!(
@@ -231,7 +235,9 @@ async fn execute(file: &Path, sql: &'static str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_with_faulty_log_needs_consent() {
-    let (elsewhere, site, new) = (Elsewhere::new(), Site::new(""), Site::new(""));
+    let elsewhere = Elsewhere::new();
+    let site = Site::new("");
+    let new = Site::new("");
     elsewhere.token(&site, "old");
     let change = "DROP TRIGGER entries_never_change; UPDATE entries SET cluster = 'other'";
     execute(&site.data().join("quorate-audit.db"), change).await;
@@ -244,7 +250,8 @@ async fn backup_with_faulty_log_needs_consent() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn advised_restore_replaces_damaged_database() {
-    let (elsewhere, site) = (Elsewhere::new(), Site::new(""));
+    let elsewhere = Elsewhere::new();
+    let site = Site::new("");
     let token = elsewhere.token(&site, "old");
     elsewhere.expect(0, &site, documented("Back up to a file"));
     let damage = "not a database ".repeat(1_000);
@@ -261,7 +268,9 @@ async fn advised_restore_replaces_damaged_database() {
     assert!(has_entry(&site.start("").await, &token, "backup_restored").await);
     let mut paths = site.modes().into_iter().map(|(path, _)| path);
     assert!(
-        paths.any(|it| it.ends_with("quorate.db") && fs::read(&it).unwrap() == damage.as_bytes())
+        paths
+            .any(|path| path.ends_with("quorate.db")
+                && fs::read(&path).unwrap() == damage.as_bytes())
     );
 }
 
@@ -278,11 +287,11 @@ async fn restore_ends_sessions_and_pauses_plans_and_policies() {
         (console.data.path(), "quorate backup --out file"),
         (new.path(), "quorate restore file"),
     ] {
-        let (code, text) = shell(new.path(), ("--data", &folder.join("data")), script);
+        let (code, text) = shell(new.path(), "--data", &folder.join("data"), script);
         assert_eq!(code, 0, "{text}");
     }
-    let (_, cluster) = console.stopped().await;
-    let console = Running::on((new, cluster), &configure).await;
+    let ConsoleParts { cluster, .. } = console.stopped().await;
+    let console = Running::on(ConsoleParts { data: new, cluster }, &configure).await;
     assert_suspended(&console, &ctl.token).await;
     acknowledge_on_server(&console, &["--reason", "a test"]);
     let page = console.get("/").header("cookie", &session).send();
@@ -313,13 +322,15 @@ async fn failing_backup_is_an_issue_until_fixed() {
     let progress = json!({ "since": past, "done_up_to": past, "failed": null });
     fs::write(
         site.data().join("backup-schedule.json"),
-        progress.to_string(),
+        json!({ "version": 1, "data": progress }).to_string(),
     )
     .unwrap();
     let program = site.start("").await;
     let issue = async || {
         let issues = items(&program, &token, "issues").await;
-        issues.into_iter().find(|it| it["code"] == "backup-fails")
+        issues
+            .into_iter()
+            .find(|issue| issue["code"] == "backup-fails")
     };
     wait::until("the issue appears", wait::DEFAULT, async || {
         issue().await.is_some()
@@ -363,10 +374,8 @@ fn backup_table_is_checked() {
 
 #[test]
 fn backup_commands_refer_to_pg_dump_with_postgresql() {
-    let (elsewhere, site) = (
-        Elsewhere::new(),
-        Site::new("[database]\nurl_file = \"/url\""),
-    );
+    let elsewhere = Elsewhere::new();
+    let site = Site::new("[database]\nurl_file = \"/url\"");
     for command in ["quorate backup --out file", "quorate restore file"] {
         assert!(elsewhere.expect(1, &site, command).contains("pg_dump"));
     }
@@ -382,7 +391,8 @@ mod needs_root {
 
     #[test]
     fn backup_belongs_to_root_and_restore_to_owner() {
-        let (elsewhere, site) = (Elsewhere::new(), Site::new(""));
+        let elsewhere = Elsewhere::new();
+        let site = Site::new("");
         let mode = fs::Permissions::from_mode;
         fs::set_permissions(elsewhere.folder.path(), mode(0o700)).unwrap();
         fs::set_permissions(site.data().parent().unwrap(), mode(0o755)).unwrap();

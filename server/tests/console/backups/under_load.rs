@@ -4,9 +4,10 @@ use std::{cell::Cell, ffi::OsStr, path::Path, time::Duration};
 
 use quorate_control::{Doubt, everywhere};
 use quorate_model::AccessRole;
-use quorate_simulated::Cluster;
-use quorate_test_console::console::Running;
-use quorate_test_support::{seed, wait};
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
+use quorate_test_console::console::{ConsoleParts, Running};
+use quorate_test_support::seed;
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 use tokio::{process::Command, time::sleep};
 
@@ -55,7 +56,8 @@ impl Load {
             true
         });
         let creating = self.repeat(&self.tokens, async |number: u64| {
-            let (name, grants) = (format!("token-{number}"), everywhere(&[AccessRole::Viewer]));
+            let name = format!("token-{number}");
+            let grants = everywhere(&[AccessRole::Viewer]);
             let life = Duration::from_secs(3_600);
             accounts
                 .create_token(&machine, &name, grants, life)
@@ -74,7 +76,14 @@ async fn restore_and_use(file: &Path, accounts: u64, token: &str) {
     let data = folder.path().join("data");
     let printed = quorate(&["restore", file.to_str().unwrap(), "--data"], &data).await;
     assert!(printed.contains("complete, in order"), "{printed}");
-    let console = Running::on((folder, Cluster::healthy(3, 1)), |_| {}).await;
+    let console = Running::on(
+        ConsoleParts {
+            data: folder,
+            cluster: SimulatedCluster::healthy(3, 1),
+        },
+        |_| {},
+    )
+    .await;
     assert_suspended(&console, token).await;
     let (control, machine) = (
         &console.control,
@@ -102,19 +111,22 @@ async fn restore_and_use(file: &Path, accounts: u64, token: &str) {
 
 async fn back_up_under_load(backups: u32) {
     let mut random = StdRng::seed_from_u64(seed());
-    let (console, folder) = (Running::start().await, tempfile::tempdir().unwrap());
-    let (token, load) = (console.token(AccessRole::Admin).await, Load::default());
+    let console = Running::start().await;
+    let folder = tempfile::tempdir().unwrap();
+    let token = console.token(AccessRole::Admin).await;
+    let load = Load::default();
     let data = console.data.path().join("data");
     let backing_up = async {
         let counts = [&load.changes, &load.sign_ins, &load.tokens];
         wait::until("all kinds of load run", wait::DEFAULT, async || {
-            counts.iter().all(|it| it.get() > 0)
+            counts.iter().all(|count| count.get() > 0)
         })
         .await;
         let mut taken = Vec::new();
         for number in 0..backups {
             sleep(Duration::from_millis(random.random_range(0..500))).await;
-            let (file, accounts) = (folder.path().join(number.to_string()), load.sign_ins.get());
+            let file = folder.path().join(number.to_string());
+            let accounts = load.sign_ins.get();
             quorate(
                 &["backup", "--out", file.to_str().unwrap(), "--data"],
                 &data,

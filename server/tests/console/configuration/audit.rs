@@ -80,7 +80,7 @@ fn audit_copies_require_file_tls_or_localhost() {
 fn copy_error(block: &str) -> String {
     let text = format!("[[audit.copies]]\n{block}");
     let wrong = Configuration::parse(&text, []).err();
-    wrong.map_or_else(String::new, |error| error.problems.join("\n"))
+    wrong.map_or_else(String::new, |error| error.messages.join("\n"))
 }
 
 #[test]
@@ -179,7 +179,7 @@ fn external_receivers_require_tls_or_localhost() {
         assert!(errors.contains(expected), "{block}: {errors}");
     }
     let other = text.replace("[\"archive\"]", "[\"keeper\"]");
-    let errors = problems(&other).join("\n");
+    let errors = errors(&other).join("\n");
     assert!(
         errors.contains("\"keeper\" is not the name of an [[audit.copies]]"),
         "{errors}"

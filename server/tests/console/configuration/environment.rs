@@ -83,7 +83,7 @@ fn error_names_the_invalid_environment_variable() {
             "QUORATE_SERVER__DATABASE: unknown key",
         ),
     ] {
-        let problems = from_environment("", &[(name, value)]).unwrap_err();
-        assert!(problems[0].starts_with(expected), "{problems:?}");
+        let errors = from_environment("", &[(name, value)]).unwrap_err();
+        assert!(errors[0].starts_with(expected), "{errors:?}");
     }
 }

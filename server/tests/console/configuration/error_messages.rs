@@ -224,10 +224,10 @@ fn every_error_names_key_and_expected_value() {
         ),
         ("read_only = ", "line 1: not valid TOML"),
     ] {
-        let problems = problems(text);
+        let errors = errors(text);
         assert!(
-            problems.iter().any(|line| line.starts_with(expected)),
-            "{text}\n{problems:#?}"
+            errors.iter().any(|line| line.starts_with(expected)),
+            "{text}\n{errors:#?}"
         );
     }
 }
@@ -235,7 +235,7 @@ fn every_error_names_key_and_expected_value() {
 #[test]
 fn all_errors_are_reported_at_once() {
     assert_eq!(
-        problems("read_onyl = true\n[server]\nlisten = 1\n[identity]\nmdoe = \"local\"").len(),
+        errors("read_onyl = true\n[server]\nlisten = 1\n[identity]\nmdoe = \"local\"").len(),
         3
     );
 }
@@ -243,9 +243,9 @@ fn all_errors_are_reported_at_once() {
 #[test]
 fn errors_do_not_repeat_misplaced_secrets() {
     let text = "[[clusters]]\nname = \"a\"\nkind = \"simulated\"\ntoken = \"hvs.hunter2\"\nseeds = \"hvs.hunter2\"";
-    assert!(!problems(text).join("\n").contains("hunter2"));
+    assert!(!errors(text).join("\n").contains("hunter2"));
     assert!(
-        !problems("token = 'hvs.hunter2\n")
+        !errors("token = 'hvs.hunter2\n")
             .join("\n")
             .contains("hunter2")
     );

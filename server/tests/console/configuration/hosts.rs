@@ -24,7 +24,7 @@ fn defragmentation_needs_only_a_valid_schedule() {
     let schedule = configuration.clusters[0].defragment.as_ref().unwrap();
     assert_eq!(schedule.min_unused_percent, 45);
     assert_eq!(schedule.min_unused_bytes, 100 * 1024 * 1024);
-    let found = problems(&cluster("etcd", "defragment.schedule = \"nightly\""));
+    let found = errors(&cluster("etcd", "defragment.schedule = \"nightly\""));
     let expected = "clusters[0].defragment.schedule: expected five fields";
     assert!(found[0].starts_with(expected), "{found:?}");
 }
@@ -65,7 +65,7 @@ fn invalid_keys_name_the_expected_value() {
             "thresholds.voters_in_maintenance: expected 1 to 10, found 0",
         ),
     ] {
-        let found = problems(&cluster("openbao", line));
+        let found = errors(&cluster("openbao", line));
         assert_eq!(found, [format!("clusters[0].{expected}")]);
     }
 }
@@ -78,7 +78,7 @@ fn each_host_name_belongs_to_one_machine() {
     assert_eq!(aliases.hosts().next().unwrap(), &["db-1", "fd00::1"]);
     let second = "[[hosts]]\nname = \"db-2:22\"\naliases = [\"db-1\"]\n";
     assert_eq!(
-        problems(&format!("{first}{second}")),
+        errors(&format!("{first}{second}")),
         [
             "hosts[1].name: expected a host name or an IP address, without a scheme or a port",
             "hosts[1].aliases: \"db-1\" is listed twice, also in hosts[0]",

@@ -2,7 +2,7 @@
 
 use quorate_drivers::openbao::{TokenLogin, TokenLoginMethod};
 
-use super::{Configuration, problems};
+use super::{Configuration, errors};
 
 const BAO: &str = "kind = \"openbao\"";
 
@@ -85,7 +85,7 @@ fn rejects_wrong_combinations_of_login_keys() {
             "login.mount: expected the path after auth/",
         ),
     ] {
-        let found = problems(&text);
+        let found = errors(&text);
         assert_eq!(found.len(), 1, "{found:?}");
         let expected = format!("clusters[0].{expected}");
         assert!(found[0].starts_with(&expected), "{found:?}");

@@ -13,17 +13,17 @@ use std::{path::Path, time::Duration};
 use quorate::configuration::{Configuration, Listen, printed};
 use quorate_control::PollIntervals;
 
-fn problems(text: &str) -> Vec<String> {
+fn errors(text: &str) -> Vec<String> {
     Configuration::parse(text, [])
         .expect_err("an error")
-        .problems
+        .messages
 }
 
 fn from_environment(text: &str, pairs: &[(&str, &str)]) -> Result<Configuration, Vec<String>> {
     let pairs = pairs
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-    Configuration::parse(text, pairs).map_err(|error| error.problems)
+    Configuration::parse(text, pairs).map_err(|error| error.messages)
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn treats_empty_secret_as_missing() {
         file.display().to_string()
     );
     let configuration = Configuration::parse(&text, []).unwrap();
-    assert!(configuration.connections().unwrap_err().problems[0].ends_with("is empty"));
+    assert!(configuration.connections().unwrap_err().messages[0].ends_with("is empty"));
     std::fs::write(&file, " hvs.secret \n").unwrap();
     let connections = configuration.connections().unwrap();
     assert_eq!(
@@ -78,7 +78,7 @@ fn rejects_invalid_network_and_address_pattern() {
         ),
     ] {
         let error = Configuration::parse(&format!("{cluster}{line}"), []).unwrap_err();
-        assert!(error.problems[0].starts_with(expected), "{error}");
+        assert!(error.messages[0].starts_with(expected), "{error}");
     }
 }
 
@@ -93,7 +93,7 @@ fn rejects_ca_file_without_certificate() {
     );
     let configuration = Configuration::parse(&text, []).unwrap();
     let error = configuration.connections().unwrap_err();
-    assert!(error.problems[0].contains("no certificate"), "{error}");
+    assert!(error.messages[0].contains("no certificate"), "{error}");
 }
 
 #[test]
@@ -103,8 +103,8 @@ fn snapshot_retention_by_count_and_size_is_validated() {
     let text = "[snapshots]\nkeep = 3\nkeep_mb = 1";
     let retention = Configuration::parse(text, []).unwrap().snapshots;
     assert_eq!((retention.count, retention.bytes), (3, 1_024 * 1_024));
-    let problems = problems("[snapshots]\nkeep = 0");
-    assert!(problems[0].starts_with("snapshots.keep: "), "{problems:?}");
+    let errors = errors("[snapshots]\nkeep = 0");
+    assert!(errors[0].starts_with("snapshots.keep: "), "{errors:?}");
 }
 
 #[test]

@@ -86,7 +86,7 @@ fn invalid_policy_names_the_expected_value() {
             "policy.join_discovered: needs join_allowed",
         ),
     ] {
-        let found = problems(&cluster(&lines));
+        let found = errors(&cluster(&lines));
         let expected = format!("clusters[0].{expected}");
         assert!(
             found.len() == 1 && found[0].starts_with(&expected),

@@ -39,20 +39,20 @@ fn every_claim_is_on_its_page_and_tested() {
     assert!(!claims.is_empty());
     let content = fs::read_to_string(repository().join(PAGE)).unwrap();
     let content = content.split_whitespace().collect::<Vec<_>>().join(" ");
-    let mut problems = Vec::new();
+    let mut errors = Vec::new();
     for Claim { text, tests } in claims {
         if !content.contains(text) {
-            problems.push(format!("{PAGE} no longer has: {text}"));
+            errors.push(format!("{PAGE} no longer has: {text}"));
         }
         if tests.is_empty() {
-            problems.push(format!("{PAGE} has no test for: {text}"));
+            errors.push(format!("{PAGE} has no test for: {text}"));
         }
         for test in tests {
             let is_journey = test.starts_with('"') && code.contains(test);
             if !is_journey && !known.contains(test) {
-                problems.push(format!("{PAGE}: {test} does not exist"));
+                errors.push(format!("{PAGE}: {test} does not exist"));
             }
         }
     }
-    assert!(problems.is_empty(), "{problems:#?}");
+    assert!(errors.is_empty(), "{errors:#?}");
 }

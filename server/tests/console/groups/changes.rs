@@ -97,8 +97,9 @@ async fn maintenance_of_host_covers_all_its_groups() {
                 wait::DEFAULT,
                 async || {
                     let view = groups_setup.get(&format!("many/groups/{group}")).await;
-                    let mut members = view["members"].as_array().unwrap().iter();
-                    members.any(|it| it["id"] == "host-1" && it["maintenance"] == *expected)
+                    view["members"].as_array().unwrap().iter().any(|member| {
+                        member["id"] == "host-1" && member["maintenance"] == *expected
+                    })
                 },
             )
             .await;

@@ -6,20 +6,21 @@ mod timeline;
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_drivers::{Connection, connect};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{
     AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
 };
+use quorate_test_base::wait;
 use quorate_test_console::console::{Events, Running};
-use quorate_test_support::{dragonboat::fake_hosts::FakeHosts, wait};
+use quorate_test_support::dragonboat::fake_hosts::FakeHosts;
 use reqwest::Method;
 use serde_json::{Value, json};
 
 fn setup(seed: String) -> ClusterSetup {
-    let connection = Connection {
+    let connection = ConnectionSettings {
         token: Some(Secret::new("a-token-for-tests")),
         change_timeout: Duration::from_secs(10),
-        ..Connection::new("many", Kind::Agent, vec![seed])
+        ..ConnectionSettings::new("many", Kind::Agent, vec![seed])
     };
     ClusterSetup {
         registration: Registration {
@@ -36,6 +37,7 @@ fn setup(seed: String) -> ClusterSetup {
             hosts: HostCommands::default(),
         },
         driver: connect(connection).unwrap(),
+        seeds: Vec::new(),
         join_allowed: Vec::new(),
         polling: PollIntervals::default(),
     }

@@ -38,10 +38,9 @@ async fn group_stream_is_live_and_continues_its_timeline() {
         page.matches("class=\"history-line\"").count() >= 2
     })
     .await;
-    let history = groups_setup.get("many/history?group=group-00007").await;
-    assert!(history["items"][0]["event"].is_string(), "{history}");
-    let (_, known) = activity(&groups_setup, "group-00007").await;
-    assert!(known["items"].is_array(), "{known}");
+    let (status, known) = activity(&groups_setup, "group-00007").await;
+    assert_eq!(status, 200, "{known}");
+    assert!(known["items"][0]["title"].is_string(), "{known}");
     let (unknown, _) = activity(&groups_setup, "group-00099").await;
     assert_eq!(unknown, 404);
     let page = page("/clusters/many/groups/group-00007").await;

@@ -13,13 +13,14 @@ use std::{
 
 use quorate_control::Control;
 use quorate_model::audit::{Entry, EntryKind, Filter};
+use quorate_test_base::wait;
 use quorate_test_console::console::client;
-use quorate_test_support::{seed, wait};
+use quorate_test_support::seed;
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 
 use self::{
-    simulated_cluster::SimulatedCluster,
+    simulated_cluster::StandInCluster,
     tally::{Tally, tally_outcomes},
 };
 
@@ -77,7 +78,7 @@ struct KillTest {
     directory: tempfile::TempDir,
     config: String,
     token: String,
-    simulated_clusters: Vec<Arc<SimulatedCluster>>,
+    simulated_clusters: Vec<Arc<StandInCluster>>,
     die: Arc<Notify>,
     /// Ids of changes that the server has acknowledged.
     acknowledged: Vec<String>,
@@ -90,7 +91,7 @@ impl KillTest {
         let mut simulated_clusters = Vec::new();
         for number in 1..=CLUSTERS {
             simulated_clusters
-                .push(SimulatedCluster::start(format!("c{number}"), Arc::clone(&die)).await);
+                .push(StandInCluster::start(format!("c{number}"), Arc::clone(&die)).await);
         }
         let data = directory.path().join("data").display().to_string();
         let mut text = format!("[server]\nlisten = \"127.0.0.1:0\"\ndata_dir = {data:?}\n");
@@ -142,7 +143,8 @@ impl KillTest {
     /// Requests a change of each cluster at the same time; clusters with an open change reject it.
     async fn request_changes(&mut self, base: &str, most: Duration) {
         let asking = self.simulated_clusters.iter().map(|simulated| {
-            let (token, base) = (self.token.clone(), base.to_owned());
+            let token = self.token.clone();
+            let base = base.to_owned();
             let name = simulated.name.clone();
             tokio::spawn(async move { request_change(&base, &token, &name).await })
         });

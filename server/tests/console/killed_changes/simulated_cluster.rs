@@ -27,7 +27,7 @@ pub(super) struct Call {
 }
 
 /// State of one simulated cluster.
-pub(super) struct SimulatedCluster {
+pub(super) struct StandInCluster {
     pub(super) name: String,
     pub(super) addresses: Vec<String>,
     state: Mutex<Cluster>,
@@ -43,7 +43,7 @@ struct Cluster {
 }
 
 /// Three voters, each on its own port.
-impl SimulatedCluster {
+impl StandInCluster {
     pub(super) async fn start(name: String, die: Arc<Notify>) -> Arc<Self> {
         let mut listeners = Vec::new();
         for _ in 0..3 {
@@ -82,7 +82,7 @@ impl SimulatedCluster {
     }
 }
 
-type Node = State<(Arc<SimulatedCluster>, usize)>;
+type Node = State<(Arc<StandInCluster>, usize)>;
 
 async fn identity(State((simulated, number)): Node) -> Json<Value> {
     let can = |action: &str| json!({ "action": action, "supported": true });

@@ -81,7 +81,8 @@ pub(super) fn tally_outcomes(kill_test: &KillTest, entries: &[Entry]) -> Tally {
     }
     for id in &kill_test.acknowledged {
         let recorded = entries.iter().any(|entry| {
-            entry.kind == EntryKind::Intent && entry.change.as_ref().is_some_and(|it| it.0 == *id)
+            entry.kind == EntryKind::Intent
+                && entry.change.as_ref().is_some_and(|change| change.0 == *id)
         });
         assert!(recorded, "{id} was acknowledged and is not on record");
     }

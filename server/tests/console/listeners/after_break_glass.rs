@@ -40,7 +40,9 @@ async fn emergency_token_is_revoked_with_its_session() {
         call("/api/ui/account-create", body).await;
         if by_administrator {
             let sessions = control.access.sessions(&machine).await.unwrap();
-            let found = sessions.iter().find(|it| it.account == "break-glass");
+            let found = sessions
+                .iter()
+                .find(|session| session.account == "break-glass");
             let end = control.access.session_end(&machine, &found.unwrap().hash);
             end.await.unwrap();
         } else {
@@ -60,6 +62,6 @@ async fn emergency_token_is_revoked_with_its_session() {
     let accounts = control.accounts.list(&machine).await.unwrap();
     let made = accounts
         .iter()
-        .filter(|it| it.grants[0].role == AccessRole::Admin);
+        .filter(|account| account.grants[0].role == AccessRole::Admin);
     assert_eq!(made.count(), 2);
 }

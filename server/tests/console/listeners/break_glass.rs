@@ -8,12 +8,12 @@ use std::{
 
 use quorate::{
     configuration::{Configuration, Listen},
-    console::{Application, Settings},
+    console::{Application, ConsoleSettings},
     http::listening::break_glass::BreakGlassSocket,
 };
 use quorate_model::{AccessRole, Assurance, AuthMethod, audit::Outcome};
+use quorate_test_base::wait;
 use quorate_test_console::console::{Events, Form as _, Running, cookie, json as body_of};
-use quorate_test_support::wait;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::json;
 
@@ -34,7 +34,7 @@ impl BreakGlassSetup {
         Self::with(|_| {}).await
     }
 
-    async fn with(change: impl FnOnce(&mut Settings)) -> Self {
+    async fn with(change: impl FnOnce(&mut ConsoleSettings)) -> Self {
         let mut socket = PathBuf::new();
         let console = Running::with(|settings| {
             socket = settings.data_dir.with_file_name("break-glass.sock");
@@ -319,7 +319,9 @@ async fn ending_emergency_session_closes_its_stream() {
     let control = &setup.console.control;
     let actor = control.access.command_line_operator();
     let sessions = control.access.sessions(&actor).await.unwrap();
-    let found = sessions.iter().find(|it| it.account == "break-glass");
+    let found = sessions
+        .iter()
+        .find(|session| session.account == "break-glass");
     let hash = &found.expect("the session in the list").hash;
     control.access.session_end(&actor, hash).await.unwrap();
     let mut last = String::new();
@@ -367,7 +369,7 @@ async fn emergency_socket_is_private_and_removed_on_stop() {
 
 async fn start(folder: &Path, socket: &Path) -> anyhow::Result<Application> {
     let listen = Listen::Tcp((std::net::Ipv4Addr::LOCALHOST, 0).into());
-    let mut settings = Settings::new(folder.join("data"), listen);
+    let mut settings = ConsoleSettings::new(folder.join("data"), listen);
     settings.break_glass = Some(socket_settings(socket, &[]));
     Application::build(settings).await
 }

@@ -8,8 +8,8 @@ use std::{
 
 use quorate::{configuration::Configuration, http::listening::tls::TlsFiles};
 use quorate_model::Assurance;
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, client_builder, json as body_of};
-use quorate_test_support::wait;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
 use reqwest::{Certificate, Client, Identity, Response};
 use tempfile::TempDir;
@@ -81,7 +81,8 @@ fn write_proxies(proxy_ca: &Authority, files: &TlsFiles) {
 impl MutualTlsSetup {
     async fn start(more: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let (server_ca, proxy_ca) = (Authority::new(), Authority::new());
+        let server_ca = Authority::new();
+        let proxy_ca = Authority::new();
         let files = files(folder.path());
         write_own(&server_ca, &files);
         write_proxies(&proxy_ca, &files);
@@ -237,7 +238,8 @@ async fn reloads_valid_certificates_and_keeps_old_on_error() {
     }
     std::fs::write(&setup.files.key_file, right).unwrap();
 
-    let (server_ca, proxy_ca) = (Authority::new(), Authority::new());
+    let server_ca = Authority::new();
+    let proxy_ca = Authority::new();
     write_own(&server_ca, &setup.files);
     write_proxies(&proxy_ca, &setup.files);
     (setup.server_ca, setup.proxy_ca) = (server_ca, proxy_ca);
@@ -284,7 +286,7 @@ fn proxy_names_require_client_ca_and_full_names() {
     ] {
         let error = Configuration::parse(&text(server, more), []).unwrap_err();
         let found = error
-            .problems
+            .messages
             .iter()
             .any(|line| line.starts_with(&format!("{key}: ")));
         assert!(found, "{server} {more}: {error}");
@@ -298,14 +300,14 @@ fn proxy_names_require_client_ca_and_full_names() {
 async fn rejects_unusable_certificates_at_start() {
     use quorate::{
         configuration::Listen,
-        console::{Application, Settings},
+        console::{Application, ConsoleSettings},
     };
 
     let folder = tempfile::tempdir().unwrap();
     let files = files(folder.path());
     let start = async || {
         let listen = Listen::Tcp((std::net::Ipv4Addr::LOCALHOST, 0).into());
-        let mut settings = Settings::new(folder.path().join("data"), listen);
+        let mut settings = ConsoleSettings::new(folder.path().join("data"), listen);
         settings.certificates = Some(files.clone());
         match Application::build(settings).await {
             Ok(_) => String::new(),

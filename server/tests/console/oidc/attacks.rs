@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorate_model::audit::Outcome;
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 use ring::hmac;
 use serde_json::{Value, json};
 

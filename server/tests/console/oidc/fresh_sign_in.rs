@@ -32,7 +32,8 @@ impl OidcSetup {
         let path = format!("{step_up_page}/sign-in");
         let away = self.console.get(&path).header("cookie", session);
         let away = away.send().await.unwrap();
-        let (to, browser) = (location(&away), cookie(&away));
+        let to = location(&away);
+        let browser = cookie(&away);
         assert_eq!(parameter(&to, "prompt"), "login");
         assert_eq!(parameter(&to, "max_age"), "0");
         (

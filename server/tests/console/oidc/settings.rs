@@ -6,18 +6,18 @@ const COMPLETE: &str = "issuer = \"https://id.example/realm\"\nclient_id = \"quo
                      client_secret_file = \"/nowhere/secret\"\n";
 const GRANT: &str = "[[identity.grants]]\ngroup = \"ops\"\nrole = \"viewer\"\nclusters = [\"*\"]\n";
 
-fn problems(server: &str, identity: &str) -> Vec<String> {
+fn errors(server: &str, identity: &str) -> Vec<String> {
     let text = format!("[server]\n{server}\n[identity]\nmode = \"oidc\"\n{identity}");
     match Configuration::parse(&text, []) {
         Ok(_) => Vec::new(),
-        Err(error) => error.problems,
+        Err(error) => error.messages,
     }
 }
 
 #[test]
 fn rejects_incomplete_oidc_client_configuration() {
     assert_eq!(
-        problems("", &format!("{COMPLETE}{GRANT}")),
+        errors("", &format!("{COMPLETE}{GRANT}")),
         Vec::<String>::new()
     );
     let public = COMPLETE.replace(
@@ -25,7 +25,7 @@ fn rejects_incomplete_oidc_client_configuration() {
         "public_client = true",
     );
     assert_eq!(
-        problems("", &format!("{public}{GRANT}")),
+        errors("", &format!("{public}{GRANT}")),
         Vec::<String>::new()
     );
     for (identity, expected) in [
@@ -68,9 +68,9 @@ fn rejects_incomplete_oidc_client_configuration() {
             "identity.scopes: expected names without spaces",
         ),
     ] {
-        let problems = problems("", &identity);
-        let named = problems.iter().any(|line| line.starts_with(expected));
-        assert!(named, "{identity}\n{problems:#?}");
+        let errors = errors("", &identity);
+        let named = errors.iter().any(|line| line.starts_with(expected));
+        assert!(named, "{identity}\n{errors:#?}");
     }
 }
 
@@ -88,15 +88,15 @@ fn oidc_redirect_address_requires_https() {
             "server.external_url: missing",
         ),
     ] {
-        let problems = problems(server, &identity);
-        let named = problems.iter().any(|line| line.starts_with(expected));
-        assert!(named, "{server}\n{problems:#?}");
+        let errors = errors(server, &identity);
+        let named = errors.iter().any(|line| line.starts_with(expected));
+        assert!(named, "{server}\n{errors:#?}");
     }
     for server in [
         "external_url = \"https://raft.example/q/\"\nlisten = \"0.0.0.0:7878\"",
         "external_url = \"http://localhost:7878/\"",
     ] {
-        assert_eq!(problems(server, &identity), Vec::<String>::new());
+        assert_eq!(errors(server, &identity), Vec::<String>::new());
     }
 }
 

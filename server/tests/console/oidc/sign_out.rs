@@ -105,10 +105,8 @@ async fn back_channel_logout_cancels_sign_in_under_way() {
 #[tokio::test(flavor = "multi_thread")]
 async fn back_channel_logout_ends_only_its_session() {
     let setup = OidcSetup::start().await;
-    let (first, second) = (
-        setup.session_with_sid("s-1").await,
-        setup.session_with_sid("s-2").await,
-    );
+    let first = setup.session_with_sid("s-1").await;
+    let second = setup.session_with_sid("s-2").await;
     assert_eq!(
         setup
             .send_logout_token(&setup.logout_token_for("s-1"))

@@ -2,8 +2,8 @@
 
 use quorate_domain::approval::Rule;
 use quorate_model::{AccessRole, ClusterSelector, Verb};
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, json as body_of};
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 use super::{Said as _, TRUST_LOCALHOST, headers_mode, identity};
@@ -37,17 +37,32 @@ async fn start(folder: &std::path::Path, denied: &str) -> Running {
     .await
 }
 
+/// A user as the proxy names them.
+#[derive(Clone, Copy)]
+struct Person {
+    name: &'static str,
+    groups: &'static str,
+}
+
+const fn person(name: &'static str, groups: &'static str) -> Person {
+    Person { name, groups }
+}
+
 /// Calls a server function of the page as this user.
-async fn call(console: &Running, (user, groups): (&str, &str), name: &str, body: Value) -> Value {
+async fn call(console: &Running, person: Person, name: &str, body: Value) -> Value {
     let call = console.post(&format!("/api/ui/{name}")).json(&body);
-    let answer = call.by_proxy(user, groups).send().await.unwrap();
+    let answer = call
+        .by_proxy(person.name, person.groups)
+        .send()
+        .await
+        .unwrap();
     assert_eq!(answer.status(), 200, "{name}");
     body_of(answer).await
 }
 
-async fn token_of(console: &Running, person: (&str, &str)) -> String {
+async fn token_of(console: &Running, person: Person) -> String {
     let grants = json!([{ "role": "admin", "clusters": ["*"] }]);
-    let body = json!({ "name": person.0, "grants": grants, "days": 30 });
+    let body = json!({ "name": person.name, "grants": grants, "days": 30 });
     let made = call(console, person, "token-create", body).await;
     made.as_str().unwrap().to_owned()
 }
@@ -61,7 +76,7 @@ async fn sees_cluster(console: &Running, token: &str) -> u16 {
 async fn tokens_follow_groups_of_their_creator() {
     let folder = tempfile::tempdir().unwrap();
     let console = start(folder.path(), "denied_groups = [\"left\"]").await;
-    let token = token_of(&console, ("anna", "admins")).await;
+    let token = token_of(&console, person("anna", "admins")).await;
     for (groups, status) in [
         ("admins", 200),
         ("admins,left", 401),
@@ -80,26 +95,24 @@ async fn tokens_follow_groups_of_their_creator() {
 async fn denied_users_lose_tokens_changes_and_approvals() {
     let folder = tempfile::tempdir().unwrap();
     let console = start(folder.path(), "").await;
-    let (anna, eve, carl) = (
-        ("anna", "admins"),
-        ("eve", "approvers"),
-        ("carl", "approvers"),
-    );
+    let anna = person("anna", "admins");
+    let eve = person("eve", "approvers");
+    let carl = person("carl", "approvers");
     let token = token_of(&console, anna).await;
     assert_eq!(sees_cluster(&console, &token).await, 200);
     let promote = json!({ "action": "promote", "member": "n4" });
-    let request_change = async |console: &Running, person: (&str, &str)| {
+    let request_change = async |console: &Running, person: Person| {
         let body = json!({ "cluster": "sim", "action": promote });
         let preview = call(console, person, "preview", body).await;
         let change_body = json!({ "change": {
             "cluster": "sim", "action": promote, "fingerprint": preview["fingerprint"],
-            "reason": "capacity", "ticket": null, "key": person.0,
+            "reason": "capacity", "ticket": null, "key": person.name,
         } });
         let change = call(console, person, "submit", change_body).await;
         assert_eq!(change["state"], "awaiting_approval");
         change
     };
-    let approve = async |console: &Running, (user, groups): (&str, &str), change: &Value| {
+    let approve = async |console: &Running, person: Person, change: &Value| {
         let digest = change["approvals"]["digest"].as_str().unwrap();
         let form = [
             ("decision", "approve"),
@@ -109,11 +122,15 @@ async fn denied_users_lose_tokens_changes_and_approvals() {
         let page = format!("/changes/{}", change["id"].as_str().unwrap());
         let word = console.post(&format!("{page}/decision"));
         let word = quorate_test_console::console::Form::form(word, &form);
-        let answer = word.by_proxy(user, groups).send().await.unwrap();
+        let answer = word
+            .by_proxy(person.name, person.groups)
+            .send()
+            .await
+            .unwrap();
         assert_eq!(answer.headers()["location"], page);
     };
     let annas = request_change(&console, anna).await;
-    let others = request_change(&console, ("root", "")).await;
+    let others = request_change(&console, person("root", "")).await;
     approve(&console, eve, &annas).await;
     approve(&console, eve, &others).await;
     console.stop().await;
@@ -137,7 +154,7 @@ async fn denied_users_lose_tokens_changes_and_approvals() {
         .map(|approvals| approvals["by"]["subject"].as_str().unwrap())
         .collect();
     assert_eq!(approvals, ["carl"], "eve's counts no more");
-    for person in [carl, ("dana", "approvers")] {
+    for person in [carl, person("dana", "approvers")] {
         approve(&console, person, &annas).await;
     }
     wait::until("the change's end", wait::DEFAULT, async || {

@@ -9,12 +9,12 @@ use std::{
 
 use axum::http::HeaderMap;
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_drivers::Connection;
+use quorate_drivers::ConnectionSettings;
 use quorate_model::{
     AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
 };
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, cookie, json as body_of};
-use quorate_test_support::wait;
 use serde_json::json;
 
 use super::{
@@ -289,10 +289,10 @@ async fn listening() -> (String, Sent) {
 }
 
 fn member(seed: String) -> ClusterSetup {
-    let connection = Connection {
+    let connection = ConnectionSettings {
         token: Some(Secret::new("the-consoles-own-token")),
         change_timeout: Duration::from_secs(10),
-        ..Connection::new("watched", Kind::Openbao, vec![seed])
+        ..ConnectionSettings::new("watched", Kind::Openbao, vec![seed])
     };
     ClusterSetup {
         registration: Registration {
@@ -309,6 +309,7 @@ fn member(seed: String) -> ClusterSetup {
             hosts: HostCommands::default(),
         },
         driver: quorate_drivers::connect(connection).unwrap(),
+        seeds: Vec::new(),
         join_allowed: Vec::new(),
         polling: PollIntervals::default(),
     }

@@ -1,8 +1,8 @@
 //! Behind a sign-on proxy, step-up uses a passkey.
 
 use quorate_model::Verb;
+use quorate_test_base::authenticator::{Authenticator, Said};
 use quorate_test_console::console::{Form as _, cookie};
-use quorate_test_support::authenticator::{Authenticator, Said};
 
 use super::{Said as _, TRUST_LOCALHOST, by_headers};
 use crate::step_up::{

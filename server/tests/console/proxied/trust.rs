@@ -184,7 +184,7 @@ fn rejects_empty_or_universal_proxy_list() {
         let (_folder, text) = headers_mode(&format!("trusted_proxies = {list}"));
         let error = Configuration::parse(&text, []).unwrap_err();
         assert!(
-            error.problems[0].starts_with("identity.trusted_proxies: "),
+            error.messages[0].starts_with("identity.trusted_proxies: "),
             "{list}: {error}"
         );
     }

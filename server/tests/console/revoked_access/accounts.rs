@@ -50,7 +50,7 @@ async fn mutual_admin_removal_leaves_one_admin() {
         secrets.clear();
         for name in names {
             let admin = quorate_control::everywhere(&[AccessRole::Admin]);
-            let back = control.accounts.disable(&machine, name, false);
+            let back = control.accounts.enable(&machine, name);
             back.await.unwrap();
             let back = control.accounts.set_grants(&machine, name, admin);
             back.await.unwrap();

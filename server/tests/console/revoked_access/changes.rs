@@ -6,8 +6,8 @@ use quorate_model::{
     AccessRole, ClusterSelector,
     audit::{EntryKind, Outcome},
 };
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, cookie, json as body_of};
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 use super::{call, entries, make_token};
@@ -42,7 +42,8 @@ async fn queued_changes_stop_when_the_account_is_disabled() {
             "fingerprint": preview["fingerprint"], "reason": "backup", "ticket": null,
             "key": format!("key-{number}"),
         } });
-        let (console, operator) = (&console, &operator);
+        let console = &console;
+        let operator = &operator;
         async move {
             call(console, operator, "submit", &change_body)
                 .await

@@ -1,12 +1,10 @@
 //! A download ends with the token that started it.
 
-use std::{sync::Arc, time::Duration};
-
-use async_trait::async_trait;
-use quorate_drivers::{Applied, Depth, Diagnosis, Driver, SnapshotTarget};
-use quorate_model::{AccessRole, Kind, MemberId, Observation, Step, audit::EntryKind};
+use quorate_driver_api::{Applied, SnapshotTarget};
+use quorate_model::{AccessRole, audit::EntryKind};
+use quorate_simulated::{DriverHooks, SimulatedCluster};
+use quorate_test_base::wait;
 use quorate_test_console::console::{Running, json as body_of};
-use quorate_test_support::wait;
 use serde_json::json;
 
 use super::{call, entries, make_token};
@@ -14,53 +12,27 @@ use super::{call, entries, make_token};
 /// More than the system buffers for a client that does not read.
 const LARGE: usize = 32 * 1024 * 1024;
 
-/// A cluster with large snapshots.
-struct Large(Arc<dyn Driver>);
-
-#[async_trait]
-impl Driver for Large {
-    fn kind(&self) -> Kind {
-        self.0.kind()
-    }
-
-    async fn poll(&self, depth: Depth, deadline: Duration) -> Observation {
-        self.0.poll(depth, deadline).await
-    }
-
-    async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
-        let mut applied = self.0.apply(step, target).await;
-        if let Applied::Accepted(receipt) = &mut applied
-            && let Some(snapshot) = &mut receipt.snapshot
-        {
-            std::fs::write(&target.file, vec![7_u8; LARGE]).unwrap();
-            snapshot.bytes = u64::try_from(LARGE).ok();
-            snapshot.sha256 = Some(
-                quorate_object_storage::Digest::of_file(&target.file)
-                    .unwrap()
-                    .sha256,
-            );
-        }
-        applied
-    }
-
-    async fn confirm_replication(
-        &self,
-        members: &[MemberId],
-        deadline: Duration,
-    ) -> Option<Vec<MemberId>> {
-        self.0.confirm_replication(members, deadline).await
-    }
-
-    async fn diagnose(&self) -> Vec<Diagnosis> {
-        self.0.diagnose().await
+fn enlarge_snapshot(target: &SnapshotTarget, applied: &mut Applied) {
+    if let Applied::Accepted(receipt) = applied
+        && let Some(snapshot) = &mut receipt.snapshot
+    {
+        std::fs::write(&target.file, vec![7_u8; LARGE]).unwrap();
+        snapshot.bytes = u64::try_from(LARGE).ok();
+        snapshot.sha256 = Some(
+            quorate_object_storage::Digest::of_file(&target.file)
+                .unwrap()
+                .sha256,
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn download_ends_when_its_token_is_revoked() {
     let console = Running::with(|settings| {
-        let cluster = &mut settings.clusters[0];
-        cluster.driver = Arc::new(Large(Arc::clone(&cluster.driver)));
+        settings.clusters[0].driver = SimulatedCluster::healthy(3, 1).driver_with(DriverHooks {
+            after_apply: Box::new(enlarge_snapshot),
+            ..DriverHooks::default()
+        });
     })
     .await;
     let admin = console.session(AccessRole::Admin).await;

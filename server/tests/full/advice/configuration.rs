@@ -6,7 +6,7 @@ use quorate_demo::supervisor::{Demo, Options};
 use quorate_test_console::program::Program;
 use quorate_test_support::{
     hashicorp_raft::{Nodes, TOKEN},
-    openziti::{ADMINISTRATOR, Shape, StandIn},
+    openziti::{ADMINISTRATOR, Shape, StandIn, UserPassword},
     raftadmin,
 };
 use serde_json::Value;
@@ -85,13 +85,14 @@ async fn single() -> (Demo, TempDir) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn seeds_of_two_clusters_are_registered_separately() {
-    let (one, other) = (single().await, single().await);
+    let one = single().await;
+    let other = single().await;
     let both = [one.0.seeds(), other.0.seeds()].concat();
     let program = Program::start(&agents("a", &both, ""), &[("token", TOKEN)]).await;
     program
         .wait_for_view("a", "two clusters", |view| {
             let found = issue(view, "two-clusters", None);
-            found.is_some_and(|it| it["hint"].to_string().contains("one [[clusters]] entry"))
+            found.is_some_and(|issue| issue["hint"].to_string().contains("one [[clusters]] entry"))
         })
         .await;
     let entries = [("a", &one), ("b", &other)];
@@ -142,7 +143,7 @@ async fn corrected_api_address_pattern_reaches_every_member() {
     program
         .wait_for_view("q", "the response of b is invalid", |view| {
             let found = issue(view, "member-misread", Some("b"));
-            found.is_some_and(|it| it["text"].to_string().contains("api_address_pattern"))
+            found.is_some_and(|issue| issue["text"].to_string().contains("api_address_pattern"))
         })
         .await;
     program.reconfigure(&cluster("http://{host}:{port}")).await;
@@ -164,7 +165,7 @@ async fn api_address_pattern_reaches_unannounced_controller() {
     stand_in.simulation.state().node_mut("n2").has_api_addresses = false;
     // Otherwise its leader forwards requests.
     stand_in.cut_off(&["n2"]);
-    let (username, password) = ADMINISTRATOR;
+    let UserPassword { username, password } = ADMINISTRATOR;
     let cluster = |pattern: &str| {
         let seed = stand_in.url("n1");
         format!(
@@ -179,7 +180,11 @@ async fn api_address_pattern_reaches_unannounced_controller() {
     program
         .wait_for_view("z", "n2 is unconfirmed", |view| {
             let found = issue(view, "member-unconfirmed", Some("n2"));
-            found.is_some_and(|it| it["hint"].to_string().contains("Set api_address_pattern"))
+            found.is_some_and(|issue| {
+                issue["hint"]
+                    .to_string()
+                    .contains("Set api_address_pattern")
+            })
         })
         .await;
     let port = stand_in.url("n2").rsplit(':').next().unwrap().to_owned();

@@ -10,7 +10,7 @@ use super::issue;
 const HOSTS: [&str; 3] = ["host-1", "host-2", "host-3"];
 
 fn advises(view: &Value, code: &str, words: &str) -> bool {
-    issue(view, code, None).is_some_and(|it| it["hint"].to_string().contains(words))
+    issue(view, code, None).is_some_and(|issue| issue["hint"].to_string().contains(words))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,5 +1,6 @@
 //! etcd's NOSPACE alarm.
 
+use quorate_test_support::etcd;
 use serde_json::{Value, json};
 
 use super::{issue, next_steps, offered, run_printed_command, wait_until_resolved};
@@ -7,11 +8,11 @@ use crate::etcd::{console, full_cluster, leader};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_etcd_store_accepts_writes_after_repair() {
-    let cluster = full_cluster(false).await;
+    let cluster = full_cluster(&etcd::Shape::default()).await;
     let console = console(&cluster).await;
     let leader = leader(&cluster).await;
     let names_all = |view: &Value| {
-        let steps = issue(view, "backend-alarm", None).map(|it| &it["next_steps"]);
+        let steps = issue(view, "backend-alarm", None).map(|issue| &issue["next_steps"]);
         steps
             .and_then(Value::as_array)
             .is_some_and(|steps| steps.len() == 6)

@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 
 use quorate_model::Kind;
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::{Console, act, driver, member};
-use quorate_test_support::{
-    hashicorp_raft::{Nodes, TOKEN},
-    wait,
-};
+use quorate_test_support::hashicorp_raft::{Nodes, TOKEN};
 use serde_json::{Value, json};
 
 use super::{next_steps, offered, wait_until_resolved};
@@ -80,8 +78,11 @@ impl Cluster {
     /// A voter that is not the leader.
     async fn follower(&self) -> String {
         let leader = self.leader().await;
-        let mut voters = ["b", "c", "a"].into_iter();
-        voters.find(|id| *id != leader).unwrap().to_owned()
+        ["b", "c", "a"]
+            .into_iter()
+            .find(|id| *id != leader)
+            .unwrap()
+            .to_owned()
     }
 }
 
@@ -182,8 +183,12 @@ impl Cluster {
 
     async fn is_whole(&self) {
         let whole = |view: &Value| {
-            let mut members = view["members"].as_array().unwrap().iter();
-            view["quorum"]["tolerates"] == 1 && members.all(|it| it["state"] == "in_step")
+            view["quorum"]["tolerates"] == 1
+                && view["members"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .all(|member| member["state"] == "in_step")
         };
         self.console.wait_for_view("all take part", 90, whole).await;
     }
@@ -275,7 +280,8 @@ async fn next_steps_resolve_member_issues() {
 #[tokio::test(flavor = "multi_thread")]
 async fn next_steps_resolve_quorum_issues() {
     let mut cluster = Cluster::of_four().await;
-    let (leader, voter) = (cluster.leader().await, cluster.follower().await);
+    let leader = cluster.leader().await;
+    let voter = cluster.follower().await;
     let start = format!("Start {voter} again");
     let start_one = format!(
         "Start {} or {}.",

@@ -18,8 +18,9 @@ mod rebuilt;
 
 /// The issue with this code, optionally about one member.
 pub fn issue<'a>(view: &'a Value, code: &str, member: Option<&str>) -> Option<&'a Value> {
-    let mut issues = view["issues"].as_array().unwrap().iter();
-    issues.find(|it| it["code"] == code && member.is_none_or(|member| it["member"] == member))
+    view["issues"].as_array().unwrap().iter().find(|issue| {
+        issue["code"] == code && member.is_none_or(|member| issue["member"] == member)
+    })
 }
 
 /// Waits for the issue until one of its next steps contains `words`; returns the steps.

@@ -209,7 +209,7 @@ pub fn is_led(view: &Value) -> bool {
 }
 
 fn has(view: &Value, code: &str, words: &str) -> bool {
-    issue(view, code, None).is_some_and(|it| it["hint"].to_string().contains(words))
+    issue(view, code, None).is_some_and(|issue| issue["hint"].to_string().contains(words))
 }
 
 /// Neither a new driver nor a new process knows the members, so both know nodes only by their address.

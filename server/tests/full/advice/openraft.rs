@@ -4,18 +4,17 @@ use std::{path::PathBuf, process::Command, time::Duration};
 
 use quorate_demo::supervisor::{Demo, NodeLine, Options};
 use quorate_model::Kind;
+use quorate_test_base::wait;
 use quorate_test_console::console::{
     self,
     watching::{Console, act, driver},
 };
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 
 use super::{next_steps, wait_until_resolved};
 
 fn line(demo: &Demo, id: &str) -> NodeLine {
-    let mut lines = demo.lines().into_iter();
-    lines.find(|line| line.id == id).unwrap()
+    demo.lines().into_iter().find(|line| line.id == id).unwrap()
 }
 
 /// The leader dies after its followers received the joint configuration and before anyone could end it.

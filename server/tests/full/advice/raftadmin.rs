@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_drivers::{Connection, connect};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::Kind;
 use quorate_test_console::console::watching::{Console, act, member};
 use quorate_test_support::raftadmin::Nodes;
@@ -11,9 +11,9 @@ use serde_json::json;
 #[tokio::test(flavor = "multi_thread")]
 async fn removed_raftadmin_member_rejoins_under_new_id() {
     let mut nodes = Nodes::with_stable_leader();
-    let connection = Connection {
+    let connection = ConnectionSettings {
         change_timeout: Duration::from_secs(15),
-        ..Connection::new("real", Kind::Raftadmin, nodes.seeds())
+        ..ConnectionSettings::new("real", Kind::Raftadmin, nodes.seeds())
     };
     let console = Console::start(Kind::Raftadmin, connect(connection).unwrap()).await;
     let address = nodes.new_member("b");

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use quorate_model::Kind;
+use quorate_test_base::{process::Process, wait};
 use quorate_test_console::{
     console::{
         self,
@@ -13,8 +14,6 @@ use quorate_test_console::{
 use quorate_test_support::{
     etcd::free_host,
     openbao::{Cluster, Shape},
-    process::Process,
-    wait,
 };
 use serde_json::{Value, json};
 

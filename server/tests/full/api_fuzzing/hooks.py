@@ -71,7 +71,7 @@ def is_example(case):
 
 def wait_until_idle():
     """A change that is running would make the revision of the next one stale."""
-    while any(it["state"] in ("queued", "running") for it in get("/changes")["items"]):
+    while any(change["state"] in ("queued", "running") for change in get("/changes")["items"]):
         time.sleep(0.1)
 
 
@@ -113,7 +113,7 @@ def before_call(context, case, kwargs):
     """Points three of four requests at things that exist. Invalid parts of a request stay as they are."""
     if case.meta is None or (not is_example(case) and choices.random() < 0.25):
         return
-    invalid = {part.value for part, it in case.meta.components.items() if it.mode.is_negative}
+    invalid = {part.value for part, component in case.meta.components.items() if component.mode.is_negative}
     if "path" not in invalid:
         use_real_path(case)
     is_valid = case.meta.generation.mode.is_positive

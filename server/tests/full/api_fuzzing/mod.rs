@@ -1,11 +1,11 @@
 //! Schemathesis generates requests from the OpenAPI description that the server publishes, and compares the
-//! responses with it.
+//! responses with it. A client that is generated from the description must work too.
 
 use std::{path::PathBuf, process::Stdio, time::Duration};
 
 use quorate_demo::supervisor::{Demo, Options};
+use quorate_test_base::{process, tools, wait};
 use quorate_test_console::{console, program::Program};
-use quorate_test_support::{process, tools, wait};
 use serde_json::Value;
 
 const AGENT_TOKEN: &str = "a-token-for-tests";
@@ -45,8 +45,9 @@ async fn generated_changes(program: &Program) -> Vec<Value> {
         let request = console::client().get(&url).bearer_auth(&program.token);
         let list = console::json(request.send().await.unwrap()).await;
         let mut changes = list["items"].as_array().unwrap().clone();
-        changes.retain(|it| it["reason"] == "generated");
-        let is_running = |it: &Value| it["state"] == "queued" || it["state"] == "running";
+        changes.retain(|change| change["reason"] == "generated");
+        let is_running =
+            |change: &Value| change["state"] == "queued" || change["state"] == "running";
         (!changes.iter().any(is_running)).then_some(changes)
     })
     .await
@@ -63,8 +64,8 @@ async fn soak_schemathesis_finds_no_failures() {
     fuzz(quorate_test_support::seed()).await;
 }
 
-async fn fuzz(seed: u64) {
-    let dir = tempfile::tempdir().unwrap();
+/// A real cluster with its data in `dir`, and a server for it.
+async fn start(dir: &tempfile::TempDir) -> (Demo, Program) {
     std::fs::write(dir.path().join("token"), AGENT_TOKEN).unwrap();
     let options = Options {
         data: dir.path().to_owned(),
@@ -86,13 +87,50 @@ async fn fuzz(seed: u64) {
     let is_whole = |view: &Value| view["quorum"]["tolerates"] == 1;
     program.wait_for_view("real", "all voters", is_whole).await;
 
+    (cluster, program)
+}
+
+async fn fuzz(seed: u64) {
+    let dir = tempfile::tempdir().unwrap();
+    let (_cluster, program) = start(&dir).await;
     run_schemathesis(&program, seed).await;
 
     let changes = generated_changes(&program).await;
-    let succeeded = changes.iter().filter(|it| it["state"] == "succeeded");
-    let actions: Vec<&Value> = succeeded.map(|it| &it["action"]["action"]).collect();
+    let succeeded = changes
+        .iter()
+        .filter(|change| change["state"] == "succeeded");
+    let actions: Vec<&Value> = succeeded
+        .map(|change| &change["action"]["action"])
+        .collect();
     assert!(actions.len() >= 5, "{actions:?}");
     for action in ["snapshot", "transfer"] {
-        assert!(actions.iter().any(|it| **it == action), "{actions:?}");
+        assert!(
+            actions.iter().any(|succeeded| **succeeded == action),
+            "{actions:?}"
+        );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn generated_python_client_completes_a_change() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_cluster, program) = start(&dir).await;
+    let mut command = process::command("python3");
+    command
+        .arg(tools::root().join("server/tests/full/api_fuzzing/generated_client.py"))
+        .current_dir(program.dir.path())
+        .env("PYTHONPATH", tools::path("openapi-python-client"))
+        .env("PYTHONDONTWRITEBYTECODE", "1")
+        .env("NO_PROXY", "127.0.0.1")
+        .env("QUORATE_URL", &program.address)
+        .env("QUORATE_TOKEN", &program.token)
+        .stdout(Stdio::inherit())
+        .stderr(Stdio::inherit());
+    let mut child = process::spawn(command);
+    let status = tokio::task::spawn_blocking(move || child.wait().unwrap());
+    assert!(status.await.unwrap().success());
+    let has_four_voters = |view: &Value| view["quorum"]["voters"] == 4;
+    program
+        .wait_for_view("real", "the promoted learner", has_four_voters)
+        .await;
 }

@@ -2,11 +2,9 @@
 
 use std::process::Command;
 
+use quorate_test_base::wait;
 use quorate_test_console::{object_storage::ObjectStorage, program::Program};
-use quorate_test_support::{
-    etcd::{self, Restore},
-    openbao, wait,
-};
+use quorate_test_support::{etcd, etcd::Restore, openbao};
 use serde_json::Value;
 
 use crate::advice::{
@@ -59,7 +57,7 @@ async fn wait_until_only(program: &Program, ids: &[String]) {
         let manifests = manifests(program);
         let stored: Vec<&str> = manifests
             .iter()
-            .filter_map(|it| it["id"].as_str())
+            .filter_map(|manifest| manifest["id"].as_str())
             .collect();
         (are_local && stored == ids).then_some(())
     })
@@ -83,8 +81,9 @@ async fn release(program: &Program, token: &str) -> Option<i32> {
         listed.contains("kv has 2 snapshots from before"),
         "{listed}"
     );
-    let mut lines = listed.lines();
-    let printed = lines.find_map(|line| line.trim().strip_prefix("quorate "));
+    let printed = listed
+        .lines()
+        .find_map(|line| line.trim().strip_prefix("quorate "));
     let script = format!("exec \"$0\" {} --yes", printed.unwrap());
     let mut shell = Command::new("sh");
     shell.args(["-c", &script, env!("CARGO_BIN_EXE_quorate")]);
@@ -92,8 +91,8 @@ async fn release(program: &Program, token: &str) -> Option<i32> {
     shell.env("QUORATE_TOKEN", token).status().unwrap().code()
 }
 
-/// `issue`: how Quorate reports the empty cluster.
-async fn return_empty(restore: Restore, issue: &str) {
+/// `code`: how Quorate reports the empty cluster.
+async fn return_empty(restore: Restore, code: &str) {
     let shape = etcd::Shape {
         has_peer_proxies: false,
         ..etcd::Shape::default()
@@ -118,11 +117,11 @@ async fn return_empty(restore: Restore, issue: &str) {
     assert_origin(&program, &cluster).await;
 
     cluster.restore_all(&empty, restore).await;
-    let asks = |view: &Value| issue(view, issue, None).is_some();
-    program.wait_for_view("kv", issue, asks).await;
+    let asks = |view: &Value| issue(view, code, None).is_some();
+    program.wait_for_view("kv", code, asks).await;
     program.stop().await;
     program.configure(&configuration).await;
-    program.wait_for_view("kv", issue, asks).await;
+    program.wait_for_view("kv", code, asks).await;
     let accept = ["accept-cluster", "kv", "--reason", "x", "--yes", "--wait"];
     // The issue may be shown before the first poll after the start has ended.
     wait::for_some("the cluster is accepted", 60, async || {

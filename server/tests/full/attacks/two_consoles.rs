@@ -67,8 +67,11 @@ async fn second_name_blocks_changes_until_it_is_read_only() {
     let both = [entry("a", 0), entry("b", 1)].concat();
     let mut program = Program::start(&both, &[("token", cluster.operator.as_str())]).await;
     let has_issue = |view: &Value| {
-        let mut issues = view["issues"].as_array().unwrap().iter();
-        issues.any(|it| it["code"] == "registered-twice")
+        view["issues"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|issue| issue["code"] == "registered-twice")
     };
     let promote = |name| ["promote", name, "n4", "--reason", "x", "--yes", "--wait"];
     for name in ["a", "b"] {

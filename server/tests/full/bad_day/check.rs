@@ -15,7 +15,7 @@ async fn watched(more: &str) -> (Cluster, Program, String) {
         ..Shape::default()
     };
     let cluster = Cluster::start(shape).await;
-    let seeds: Vec<&str> = cluster.nodes.iter().map(|it| it.api.as_str()).collect();
+    let seeds: Vec<&str> = cluster.nodes.iter().map(|node| node.api.as_str()).collect();
     let clusters = format!(
         "[[clusters]]\nname = \"bao\"\nkind = \"openbao\"\nseeds = {seeds:?}\n\
          token_file = \"DIR/token\"\n{more}"
@@ -27,7 +27,7 @@ async fn watched(more: &str) -> (Cluster, Program, String) {
 }
 
 /// The codes of the lines that begin with `FAIL`.
-fn problems(output: &str) -> Vec<&str> {
+fn failures(output: &str) -> Vec<&str> {
     let lines = output.lines();
     let failed = lines.filter_map(|line| line.strip_prefix("FAIL  bao  ")?.split_once(':'));
     failed.map(|(code, _)| code).collect()
@@ -37,18 +37,22 @@ fn problems(output: &str) -> Vec<&str> {
 async fn check_prints_issue_of_page_once() {
     let (mut cluster, program, _) = watched("").await;
     let leader = cluster.leader().await.unwrap();
-    let follower = cluster.nodes.iter_mut().find(|it| it.id != leader);
+    let follower = cluster.nodes.iter_mut().find(|node| node.id != leader);
     follower.unwrap().kill();
-    let is_unreachable = |it: &&Value| it["code"] == "member-unreachable";
+    let is_unreachable = |issue: &&Value| issue["code"] == "member-unreachable";
     let issue = |view: &Value| {
-        let mut issues = view["issues"].as_array().unwrap().iter();
-        issues.find(is_unreachable).cloned()
+        view["issues"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(is_unreachable)
+            .cloned()
     };
     let has_issue = |view: &Value| issue(view).is_some();
     let view = program.wait_for_view("bao", "the issue", has_issue).await;
     let (code, output) = program.check().await;
     assert_eq!(code, 1, "{output}");
-    assert_eq!(problems(&output), ["member-unreachable"], "{output}");
+    assert_eq!(failures(&output), ["member-unreachable"], "{output}");
     let issue = issue(&view).unwrap();
     for step in issue["next_steps"].as_array().unwrap() {
         assert!(output.contains(step["text"].as_str().unwrap()), "{output}");
@@ -72,5 +76,5 @@ async fn restart_without_members_gives_true_reason() {
 
     let (code, output) = program.check().await;
     assert_eq!(code, 1, "{output}");
-    assert_eq!(problems(&output), ["connection-refused"], "{output}");
+    assert_eq!(failures(&output), ["connection-refused"], "{output}");
 }

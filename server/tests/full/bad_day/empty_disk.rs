@@ -3,6 +3,7 @@
 use std::{fs, path::Path};
 
 use quorate_model::Kind;
+use quorate_test_base::{process::Process, tools, wait};
 use quorate_test_console::{
     console::{
         self,
@@ -10,23 +11,20 @@ use quorate_test_console::{
     },
     program::Program,
 };
-use quorate_test_support::{
-    dragonboat,
-    etcd::free_host,
-    hashicorp_raft::{self, Nodes},
-    process::Process,
-    tools, wait,
-};
+use quorate_test_support::{dragonboat, etcd::free_host, hashicorp_raft, hashicorp_raft::Nodes};
 use serde_json::{Value, json};
 
 use super::{codes, first_is, is_ok};
 
 async fn wait_until_healthy(console: &Console) {
     let is_healthy = |view: &Value| {
-        let mut members = view["members"].as_array().unwrap().iter();
         view["verdict"] == "ok"
             && view["quorum"]["tolerates"] == 1
-            && members.all(|it| it["state"] == "in_step")
+            && view["members"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .all(|member| member["state"] == "in_step")
     };
     console.wait_for_view("it is healthy", 60, is_healthy).await;
 }
@@ -74,7 +72,8 @@ struct Host {
 
 fn start_hosts(dir: &Path, groups: u32) -> Vec<Host> {
     let addresses = [1, 2, 3].map(|number| (format!("host-{number}"), free_host()));
-    let (mut known, mut initial) = (Vec::new(), Vec::new());
+    let mut known = Vec::new();
+    let mut initial = Vec::new();
     for (name, address) in &addresses {
         known.push(format!("{name}={address}:2380@http://{address}:2379"));
         initial.push(format!("{address}:2380"));

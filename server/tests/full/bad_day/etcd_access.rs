@@ -2,13 +2,15 @@
 
 use std::{path::Path, process::Command};
 
-use quorate_drivers::{Applied, Connection, Login, connect};
+use quorate_driver_api::{Applied, PollContext};
+use quorate_drivers::{ConnectionSettings, Login, connect};
 use quorate_model::{Action, Kind, Secret};
+use quorate_test_base::{ports, tools};
 use quorate_test_console::console::watching::{Console, act, connection, member, rules};
 use quorate_test_support::{
     contract::checks::apply,
-    etcd::{self, Cluster, Shape, Version},
-    ports, tools,
+    etcd,
+    etcd::{Cluster, Shape, Version},
 };
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
@@ -18,7 +20,7 @@ use serde_json::{Value, json};
 
 const PASSWORD: &str = "a password";
 
-fn connection_to(cluster: &Cluster) -> Connection {
+fn connection_to(cluster: &Cluster) -> ConnectionSettings {
     let seeds = ["n1", "n2"].map(|name| cluster.node(name).client.clone());
     connection(Kind::Etcd, seeds.to_vec())
 }
@@ -46,14 +48,16 @@ fn restart_with(cluster: &mut Cluster, option: impl Fn() -> String) {
 
 fn issue_codes(view: &Value) -> Vec<&str> {
     let issues = view["issues"].as_array().unwrap().iter();
-    issues.map(|it| it["code"].as_str().unwrap()).collect()
+    issues
+        .map(|issue| issue["code"].as_str().unwrap())
+        .collect()
 }
 
 /// The cluster is `ok` with only these issues, passes `quorate check`, and can be changed. `arguments`
 /// let `etcdctl` connect.
 async fn assert_works(
     cluster: &Cluster,
-    connection: Connection,
+    connection: ConnectionSettings,
     issues: &[&str],
     arguments: &[&str],
 ) {
@@ -67,7 +71,7 @@ async fn assert_works(
                 && member(view, &n4)["state"] == "in_step"
         })
         .await;
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     assert!(lines.iter().all(|line| line.ok), "{lines:#?}");
     let is_open = lines.iter().any(|line| line.code == "authentication-off");
     assert_eq!(is_open, cluster.root.is_none(), "{lines:#?}");
@@ -84,8 +88,8 @@ async fn assert_works(
     console.done(&json!({ "action": "snapshot" })).await;
 
     let query = [arguments, ["endpoint", "status"].as_slice()].concat();
-    let is_leader = async |it: &Cluster| {
-        let statuses = it.etcdctl(&query).await;
+    let is_leader = async |cluster: &Cluster| {
+        let statuses = cluster.etcdctl(&query).await;
         let leader = statuses[0]["Status"]["leader"].as_u64();
         leader.is_some_and(|id| format!("{id:x}") == n4)
     };
@@ -112,7 +116,7 @@ async fn assert_works_without_http(version: Version) {
 
     let (_, http) = cluster.shape.options[0].split_once('=').unwrap();
     let driver = connect(connection(Kind::Etcd, vec![http.to_owned()])).unwrap();
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     assert_eq!(lines[0].code, "not-grpc", "{lines:#?}");
 }
 
@@ -175,7 +179,7 @@ async fn etcd_user_by_certificate_name_needs_no_password() {
     };
     let mut cluster = etcd::start(shape).await;
     cluster.enable_authentication(PASSWORD, PASSWORD).await;
-    let as_user = |name: &str| Connection {
+    let as_user = |name: &str| ConnectionSettings {
         ca_pem: Some(authority.clone().into_bytes()),
         client_pem: Some(Secret::new(issue(&issuer, Some(name), &file(name)))),
         ..connection_to(&cluster)
@@ -206,7 +210,9 @@ fn restore(cluster: &Cluster, name: &str, snapshot: &Path) {
     let data = cluster.dir().join(name);
     std::fs::remove_dir_all(&data).unwrap();
     let nodes = cluster.nodes.iter();
-    let members: Vec<String> = nodes.map(|it| format!("{}={}", it.name, it.peer)).collect();
+    let members: Vec<String> = nodes
+        .map(|node| format!("{}={}", node.name, node.peer))
+        .collect();
     let output = Command::new(tools::path("etcdutl"))
         .args(["snapshot", "restore"])
         .arg(snapshot)
@@ -236,14 +242,15 @@ async fn signs_in_again_after_etcd_is_restored() {
     // A token contains the Raft index of its sign-in, and a restore resets the index.
     cluster.fill(100, 1).await;
     cluster.enable_authentication(PASSWORD, PASSWORD).await;
-    let connection = Connection {
+    let connection = ConnectionSettings {
         login: Some(Login {
             username: "root".to_owned(),
             password: Secret::new(PASSWORD),
         }),
         ..connection_to(&cluster)
     };
-    let (driver, dir) = (connect(connection).unwrap(), tempfile::tempdir().unwrap());
+    let driver = connect(connection).unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let console = Console::start(Kind::Etcd, driver.clone()).await;
     let taken = apply(&driver, Action::Snapshot, dir.path()).await;
     let Applied::Accepted(receipt) = taken else {
@@ -252,7 +259,7 @@ async fn signs_in_again_after_etcd_is_restored() {
     let snapshot = receipt.snapshot.unwrap().file.unwrap();
     let answering = |view: &Value| {
         let members = view["members"].as_array().unwrap().iter();
-        members.filter(|it| it["answering"] == true).count()
+        members.filter(|member| member["answering"] == true).count()
     };
 
     let names = ["n1", "n2", "n3"];

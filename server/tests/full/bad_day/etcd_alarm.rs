@@ -14,8 +14,11 @@ use serde_json::{Value, json};
 const VALUE: &[u8] = b"the value in store 1";
 
 fn alarm(view: &Value) -> Option<&Value> {
-    let mut issues = view["issues"].as_array().unwrap().iter();
-    issues.find(|issue| issue["code"] == "backend-alarm")
+    view["issues"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|issue| issue["code"] == "backend-alarm")
 }
 
 /// Gives each store another value for one key, so that etcd cannot determine which members are damaged.
@@ -28,14 +31,14 @@ async fn raise_alarm(cluster: &mut Cluster) {
         ("n3", b"the value in store 3"),
     ] {
         cluster.replace_in_store(name, VALUE, value).await;
-        let is_back = async |it: &Cluster| it.put(name, "other", 1).await.0 == 200;
+        let is_back = async |cluster: &Cluster| cluster.put(name, "other", 1).await.0 == 200;
         cluster.until("the member is back", 60, is_back).await;
     }
     let compaction = json!({ "revision": written["header"]["revision"], "physical": true });
     let (status, response) = cluster.call("n1", "kv/compaction", compaction).await;
     assert_eq!(status, 200, "{response}");
-    let is_raised = async |it: &Cluster| {
-        let status = it.status("n1").await.unwrap_or_default();
+    let is_raised = async |cluster: &Cluster| {
+        let status = cluster.status("n1").await.unwrap_or_default();
         status["errors"][0].as_str().map(str::trim) == Some("alarm:CORRUPT")
     };
     cluster.until("etcd raises the alarm", 60, is_raised).await;
@@ -83,7 +86,9 @@ async fn etcd_alarm_without_member_is_critical() {
 
     let hashes = cluster.etcdctl(&["endpoint", "hashkv", "--cluster"]).await;
     let hashes = hashes.as_array().unwrap().iter();
-    let hashes: BTreeSet<String> = hashes.map(|it| it["HashKV"]["hash"].to_string()).collect();
+    let hashes: BTreeSet<String> = hashes
+        .map(|endpoint| endpoint["HashKV"]["hash"].to_string())
+        .collect();
     assert_eq!(hashes.len(), 3, "{hashes:?}");
     // Only n1 has the value that was written.
     if cluster.settled_leader().await != "n1" {

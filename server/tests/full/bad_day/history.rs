@@ -1,15 +1,12 @@
 //! One cluster ID, two histories.
 
 use quorate_model::Kind;
+use quorate_test_base::wait;
 use quorate_test_console::{
     console::watching::{Console, rules},
     program::Program,
 };
-use quorate_test_support::{
-    etcd::{self, Restore},
-    openbao::Cluster,
-    wait,
-};
+use quorate_test_support::{etcd, etcd::Restore, openbao::Cluster};
 use serde_json::{Value, json};
 
 use super::{codes, first_is, is_ok, text, usual_shape, watch};
@@ -43,7 +40,7 @@ async fn members_restored_alone_are_a_split() {
     cluster.restore_all(&snapshot, Restore::EachAlone).await;
     let names_all = |view: &Value| {
         let sentence = view["issues"][0]["text"].as_str();
-        sentence.is_some_and(|it| it.contains("3 separate clusters take writes"))
+        sentence.is_some_and(|sentence| sentence.contains("3 separate clusters take writes"))
     };
     let view = console.wait_for_view("a split", 30, names_all).await;
     assert_eq!(codes(&view), ["cluster-split"]);
@@ -64,7 +61,7 @@ async fn members_restored_alone_are_a_split() {
     }
     let has_ended = |view: &Value| {
         let sentence = view["issues"][0]["text"].as_str();
-        sentence.is_some_and(|it| it.contains("only copy of writes"))
+        sentence.is_some_and(|sentence| sentence.contains("only copy of writes"))
     };
     let view = console.wait_for_view("one side", 30, has_ended);
     accept(&console, &view.await).await;
@@ -154,7 +151,7 @@ async fn restart_does_not_follow_an_empty_seed() {
     // A node that has reached its cluster refuses to be initialized.
     seed.retry_join.clear();
     seed.start();
-    let is_empty = async |it: &Cluster| it.health("n1").await == Some(501);
+    let is_empty = async |cluster: &Cluster| cluster.health("n1").await == Some(501);
     cluster.until("n1 is empty", 60, is_empty).await;
     // As an automation does that finds a node without data.
     let shares = json!({ "secret_shares": 1, "secret_threshold": 1 });
@@ -162,7 +159,7 @@ async fn restart_does_not_follow_an_empty_seed() {
     cluster.root = text(&keys["root_token"]).to_owned();
     cluster.unseal_key = Some(text(&keys["keys"][0]).to_owned());
     cluster.unseal("n1").await;
-    let leads = async |it: &Cluster| it.health("n1").await == Some(200);
+    let leads = async |cluster: &Cluster| cluster.health("n1").await == Some(200);
     cluster.until("n1 leads itself", 60, leads).await;
 
     program.configure(&configuration).await;
@@ -225,15 +222,16 @@ async fn former_voter_is_critical_while_still_sealed() {
         .wait_for_view("n2 is empty", 30, first_is("tolerance-none"))
         .await;
     cluster
-        .until("n2 responds", 30, async |it| {
-            it.health("n2").await == Some(501)
+        .until("n2 responds", 30, async |cluster| {
+            cluster.health("n2").await == Some(501)
         })
         .await;
     let add = json!({ "action": "add_learner", "address": cluster.node("n2").api });
     let change = console.accepted(&add).await;
     cluster
-        .until("n2 has joined", 30, async |it| {
-            it.health("n2").await == Some(503) || it.get("n2", "sys/seal-status").await.1["t"] == 1
+        .until("n2 has joined", 30, async |cluster| {
+            cluster.health("n2").await == Some(503)
+                || cluster.get("n2", "sys/seal-status").await.1["t"] == 1
         })
         .await;
     cluster.unseal("n2").await;
@@ -250,7 +248,7 @@ async fn former_voters_that_take_over_are_a_split() {
     }
     let names_writes = |view: &Value| {
         let sentence = view["issues"][0]["text"].as_str();
-        sentence.is_some_and(|it| it.contains("Only n1 has the writes"))
+        sentence.is_some_and(|sentence| sentence.contains("Only n1 has the writes"))
     };
     let view = console
         .wait_for_view("they take over", 90, names_writes)
@@ -271,7 +269,7 @@ async fn former_voters_that_take_over_are_a_split() {
     assert_eq!(cluster.get("n1", "filled/value-49").await.0, 200);
     let keeps_side = |view: &Value| {
         let hint = view["issues"][0]["hint"].as_str();
-        hint.is_some_and(|it| it.starts_with("Keep n2 and n3 stopped"))
+        hint.is_some_and(|hint| hint.starts_with("Keep n2 and n3 stopped"))
     };
     let view = console.wait_for_view("one side", 60, keeps_side).await;
     accept(&console, &view).await;

@@ -2,10 +2,12 @@
 
 use std::{fs, sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Driver, connect};
+use quorate_driver_api::{Driver, PollContext};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Kind, Secret};
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::{Console, act, connection, member};
-use quorate_test_support::{kubeadm::ControlPlane, wait};
+use quorate_test_support::kubeadm::ControlPlane;
 use serde_json::{Value, json};
 
 use super::{first_is, text};
@@ -13,8 +15,10 @@ use crate::etcd::note;
 
 /// The ID of the member with this peer address.
 fn id_at(view: &Value, peer: &str) -> Option<String> {
-    let mut members = view["members"].as_array()?.iter();
-    let found = members.find(|member| member["address"] == peer)?;
+    let found = view["members"]
+        .as_array()?
+        .iter()
+        .find(|member| member["address"] == peer)?;
     found["id"].as_str().map(str::to_owned)
 }
 
@@ -27,8 +31,10 @@ async fn create(plane: &ControlPlane, name: &str) {
 }
 
 fn driver(plane: &ControlPlane) -> Arc<dyn Driver> {
-    let seeds = plane.machines[..2].iter().map(|it| it.client.clone());
-    connect(Connection {
+    let seeds = plane.machines[..2]
+        .iter()
+        .map(|machine| machine.client.clone());
+    connect(ConnectionSettings {
         ca_pem: Some(plane.authority_pem().into_bytes()),
         client_pem: Some(Secret::new(plane.client_pem())),
         change_timeout: Duration::from_secs(20),
@@ -45,7 +51,7 @@ async fn api_server_works_after_its_member_is_replaced() {
     create(&plane, "earlier").await;
 
     let driver = driver(&plane);
-    let lines = driver.diagnose().await;
+    let lines = driver.diagnose(&PollContext::default()).await;
     assert!(lines.iter().all(|line| line.ok), "{lines:#?}");
     let access = lines.iter().find(|line| line.code == "client-certificate");
     let access = &access.unwrap().text;

@@ -15,7 +15,7 @@ use crate::advice::{next_steps, wait_until_resolved};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_etcd_with_dead_voter_accepts_writes_after_repair() {
-    let mut cluster = crate::etcd::full_cluster(false).await;
+    let mut cluster = crate::etcd::full_cluster(&etcd::Shape::default()).await;
     let console = crate::etcd::console(&cluster).await;
     let leader = crate::etcd::leader(&cluster).await;
     let dead = cluster.follower().await;
@@ -23,7 +23,7 @@ async fn full_etcd_with_dead_voter_accepts_writes_after_repair() {
 
     let follower = ["n1", "n2", "n3"]
         .into_iter()
-        .find(|it| *it != leader && *it != dead);
+        .find(|name| *name != leader && *name != dead);
     let defragment = format!("Defragment {}.", follower.unwrap());
     next_steps(&console, "backend-alarm", None, &defragment).await;
     let start = format!("Start {dead} again.");
@@ -41,7 +41,11 @@ async fn full_etcd_with_dead_voter_accepts_writes_after_repair() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_etcd_with_learner_accepts_writes_after_repair() {
-    let cluster = crate::etcd::full_cluster(true).await;
+    let shape = etcd::Shape {
+        learner: true,
+        ..etcd::Shape::default()
+    };
+    let cluster = crate::etcd::full_cluster(&shape).await;
     let console = crate::etcd::console(&cluster).await;
     let leader = crate::etcd::leader(&cluster).await;
 
@@ -73,8 +77,8 @@ async fn autopilot_adds_no_issue_about_removed_member() {
     let mut cluster = Cluster::start(usual_shape(Kind::Openbao)).await;
     let console = watch(Kind::Openbao, &cluster).await;
     cluster.node_mut("n3").kill();
-    let is_unhealthy = async |it: &Cluster| {
-        let (_, state) = it.get("n1", "sys/storage/raft/autopilot/state").await;
+    let is_unhealthy = async |cluster: &Cluster| {
+        let (_, state) = cluster.get("n1", "sys/storage/raft/autopilot/state").await;
         state["data"]["servers"]["n3"]["healthy"] == false
     };
     cluster.until("n3 is unhealthy", 60, is_unhealthy).await;
@@ -99,7 +103,7 @@ async fn surviving_learner_is_kept_and_promoted() {
     let console = watch(Kind::Openbao, &cluster).await;
     let is_complete = |view: &Value| {
         let members = view["members"].as_array().unwrap();
-        members.len() == 4 && members.iter().all(|it| it["state"] == "in_step")
+        members.len() == 4 && members.iter().all(|member| member["state"] == "in_step")
     };
     console.wait_for_view("all in sync", 60, is_complete).await;
     for id in ["n1", "n2", "n3"] {

@@ -1,11 +1,9 @@
 //! Faults that users report from their worst days, on real programs with default timings.
 
 use quorate_model::Kind;
+use quorate_test_base::tools;
 use quorate_test_console::console::watching::{Console, driver};
-use quorate_test_support::{
-    openbao::{Cluster, Seal, Shape},
-    tools,
-};
+use quorate_test_support::openbao::{Cluster, Seal, Shape};
 use serde_json::Value;
 
 mod check;
@@ -54,7 +52,9 @@ fn is_ok(view: &Value) -> bool {
 
 fn codes(view: &Value) -> Vec<&str> {
     let issues = view["issues"].as_array().unwrap().iter();
-    issues.map(|it| it["code"].as_str().unwrap()).collect()
+    issues
+        .map(|issue| issue["code"].as_str().unwrap())
+        .collect()
 }
 
 fn first_is(code: &str) -> impl Fn(&Value) -> bool {

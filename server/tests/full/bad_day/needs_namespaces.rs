@@ -3,15 +3,12 @@
 use std::{fs, path::Path, time::Duration};
 
 use quorate_model::Kind;
+use quorate_test_base::{process::Process, tools, wait};
 use quorate_test_console::console::{
     self,
     watching::{Console, driver},
 };
-use quorate_test_support::{
-    own_network::{Machine, in_own_network},
-    process::Process,
-    tools, wait,
-};
+use quorate_test_support::own_network::{Machine, in_own_network};
 use serde_json::{Value, json};
 
 use super::{first_is, is_ok, text};
@@ -28,7 +25,8 @@ impl Node {
     async fn start(&mut self, data: &Path, id: &str, cluster_host: &str) {
         self.process = None;
         fs::create_dir_all(data).unwrap();
-        let (api, path) = (&self.api, data.display());
+        let api = &self.api;
+        let path = data.display();
         let configuration = format!(
             "listener \"tcp\" {{\n  address = \"0.0.0.0:8200\"\n  tls_disable = true\n}}\n\
              api_addr = \"{api}\"\ncluster_addr = \"https://{cluster_host}:8201\"\n\
@@ -54,7 +52,8 @@ impl Node {
     }
 
     async fn try_call(&self, path: &str, token: &str, body: Option<&Value>) -> Option<Value> {
-        let (client, url) = (console::client(), format!("{}/v1/{path}", self.api));
+        let client = console::client();
+        let url = format!("{}/v1/{path}", self.api);
         let request = match body {
             Some(body) => client.put(url).json(body),
             None => client.get(url),
@@ -92,7 +91,8 @@ async fn replace_leader() {
     }
     let shares = json!({ "secret_shares": 1, "secret_threshold": 1 });
     let keys = nodes[0].call("sys/init", "", Some(shares)).await;
-    let (token, key) = (text(&keys["root_token"]), json!({ "key": keys["keys"][0] }));
+    let token = text(&keys["root_token"]);
+    let key = json!({ "key": keys["keys"][0] });
     nodes[0].call("sys/unseal", "", Some(key.clone())).await;
     nodes[0]
         .call("sys/mounts/kv", token, Some(json!({ "type": "kv" })))

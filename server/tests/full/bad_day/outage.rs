@@ -3,6 +3,7 @@
 use std::{process::Command, time::Duration};
 
 use quorate_model::Kind;
+use quorate_test_base::tools;
 use quorate_test_console::{
     console::watching::{Console, act, member},
     program::Program,
@@ -11,7 +12,6 @@ use quorate_test_support::{
     certificates::Certificates,
     etcd,
     openbao::{Certificate, Cluster, Shape},
-    tools,
 };
 use serde_json::{Value, json};
 
@@ -106,7 +106,7 @@ async fn sealed_vault_nodes_are_one_issue() {
         let start = format!("No quorum: {sealed} are sealed.");
         let names_them = |view: &Value| {
             let sentence = view["issues"][0]["text"].as_str();
-            sentence.is_some_and(|it| it.starts_with(&start))
+            sentence.is_some_and(|sentence| sentence.starts_with(&start))
         };
         let view = console.wait_for_view(&start, 60, names_them).await;
         assert_eq!(
@@ -184,7 +184,10 @@ async fn returning_member_changes_the_verdict_once() {
     let mut states: Vec<(String, String)> = Vec::new();
     for _ in 0..80 {
         let issues = view["issues"].as_array().unwrap();
-        assert!(issues.iter().all(|it| it["severity"] == "info"), "{view:#}");
+        assert!(
+            issues.iter().all(|issue| issue["severity"] == "info"),
+            "{view:#}"
+        );
         let state = text(&member(&view, "n3")["state"]).to_owned();
         states.push((state, text(&view["verdict"]).to_owned()));
         tokio::time::sleep(Duration::from_millis(250)).await;

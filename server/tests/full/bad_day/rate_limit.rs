@@ -3,19 +3,19 @@
 use std::{cell::Cell, process::Command};
 
 use quorate_model::Kind;
+use quorate_test_base::wait;
 use quorate_test_console::console::{
     Events,
     watching::{Console, driver},
 };
-use quorate_test_support::{
-    openbao::{Cluster, Shape},
-    wait,
-};
+use quorate_test_support::openbao::{Cluster, Shape};
 use serde_json::{Value, json};
 
 fn codes(view: &Value) -> Vec<&str> {
     let issues = view["issues"].as_array().unwrap().iter();
-    issues.map(|it| it["code"].as_str().unwrap()).collect()
+    issues
+        .map(|issue| issue["code"].as_str().unwrap())
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]

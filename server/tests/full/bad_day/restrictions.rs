@@ -28,9 +28,10 @@ async fn member_with_other_data_gets_no_trust() {
         console.done(&json!({ "action": "snapshot" })).await;
     }
     let leader = cluster.settled_leader().await;
-    let mut others = cluster.nodes.iter();
-    let good = others
-        .find(|it| it.name != name && it.name != leader)
+    let good = cluster
+        .nodes
+        .iter()
+        .find(|node| node.name != name && node.name != leader)
         .unwrap();
     let audit = console.get("/audit?limit=100").await.to_string();
     let reads_from = |client: &str| audit.matches(&format!("\"url\":\"{client}\"")).count();

@@ -31,7 +31,7 @@ async fn power_cut_keeps_addresses_of_sealed_nodes() {
         let start = format!("No quorum: {sealed} are sealed.");
         let names_them = |view: &Value| {
             let sentence = view["issues"][0]["text"].as_str();
-            sentence.is_some_and(|it| it.starts_with(&start))
+            sentence.is_some_and(|sentence| sentence.starts_with(&start))
         };
         let view = program.wait_for_view("bao", &start, names_them).await;
         assert!(text(&view["issues"][0]["hint"]).starts_with("Unseal n"));
@@ -94,7 +94,7 @@ async fn unsealed_former_voter_with_data_is_stopped() {
     cluster.start_unsealed("n2").await;
     let is_certain = |view: &Value| {
         let hint = view["issues"][0]["hint"].as_str();
-        hint.is_some_and(|it| it.starts_with("Stop n2 now."))
+        hint.is_some_and(|hint| hint.starts_with("Stop n2 now."))
     };
     let view = program
         .wait_for_view("bao", "n2 has data", is_certain)

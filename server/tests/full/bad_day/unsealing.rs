@@ -54,15 +54,15 @@ async fn restarted_node_joins_with_printed_command() {
     let (_, command) = text(&change["waiting_for"]).split_once("seal: ").unwrap();
     // The command prompts for the key. The node accepts it only after the leader's challenge.
     let command = format!("{command} \"$KEY\"");
-    let is_unsealed = async |it: &Cluster| {
+    let is_unsealed = async |cluster: &Cluster| {
         Command::new("/bin/sh")
             .args(["-c", &command])
-            .env("PATH", it.nodes[0].program.parent().unwrap())
+            .env("PATH", cluster.nodes[0].program.parent().unwrap())
             .env("HOME", "/nonexistent")
-            .env("KEY", it.unseal_key.as_ref().unwrap())
+            .env("KEY", cluster.unseal_key.as_ref().unwrap())
             .output()
             .unwrap();
-        matches!(it.health("n2").await, Some(200 | 429))
+        matches!(cluster.health("n2").await, Some(200 | 429))
     };
     cluster.until("n2 is unsealed", 60, is_unsealed).await;
     let change = console.end(&id).await;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_model::{AccessRole, Kind};
+use quorate_test_base::{ports, wait};
 use quorate_test_console::{
     console::{
         Form as _,
@@ -10,10 +11,7 @@ use quorate_test_console::{
     },
     program::Program,
 };
-use quorate_test_support::{
-    openbao::{Cluster, Seal, Shape},
-    ports, wait,
-};
+use quorate_test_support::openbao::{Cluster, Seal, Shape};
 use serde_json::{Value, json};
 
 /// One voter with a Shamir seal, and the API address of n2, which belongs to no cluster.
@@ -93,7 +91,8 @@ fn form_fields<'a>(page: &'a str, button: &str) -> Option<Vec<(&'a str, &'a str)
 async fn button_stops_waiting_for_new_member() {
     let (cluster, address) = with_fresh_node().await;
     let (console, id) = add(&cluster, &address).await;
-    let (running, path) = (&console.running, format!("/changes/{id}"));
+    let running = &console.running;
+    let path = format!("/changes/{id}");
     let page = async |cookie: &str| {
         let page = running.get(&path).header("cookie", cookie).send();
         page.await.unwrap().text().await.unwrap()
@@ -167,10 +166,10 @@ async fn join_with_closed_raft_port_names_address() {
     node.start();
     cluster.wait_for_response("n2").await;
     let (console, id) = add(&cluster, &address).await;
-    let has_joined = async |it: &Cluster| {
-        let key = json!({ "key": it.unseal_key });
-        it.put("n2", "sys/unseal", key).await;
-        it.members("n1").await.len() == 2
+    let has_joined = async |cluster: &Cluster| {
+        let key = json!({ "key": cluster.unseal_key });
+        cluster.put("n2", "sys/unseal", key).await;
+        cluster.members("n1").await.len() == 2
     };
     cluster.until("n2 has joined", 60, has_joined).await;
     let unreached = format!("n2 has joined, but the leader has never reached it at {closed}.");

@@ -7,7 +7,8 @@ use std::{
     process::{Command, Stdio},
 };
 
-use quorate_test_support::{kubeadm::ControlPlane, process::Process, tools, wait};
+use quorate_test_base::{process::Process, tools, wait};
+use quorate_test_support::kubeadm::ControlPlane;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -27,7 +28,7 @@ fn blocks(language: &str) -> Vec<&'static str> {
 
 /// The first block of commands on the page that contains `text`.
 pub fn commands_with(text: &str) -> &'static str {
-    let block = blocks("sh").into_iter().find(|it| it.contains(text));
+    let block = blocks("sh").into_iter().find(|block| block.contains(text));
     block.unwrap_or_else(|| panic!("the page has no {text:?}"))
 }
 
@@ -119,7 +120,8 @@ impl Kubernetes {
         let mut plane = ControlPlane::start().await;
         plane.start_api_server(0);
         plane.wait_for_api_server().await;
-        let (shell, kubeconfig) = (Shell::open(), plane.kubeconfig());
+        let shell = Shell::open();
+        let kubeconfig = plane.kubeconfig();
         fs::copy(&kubeconfig, shell.path("kubeconfig")).unwrap();
         let program = tools::path("kube-apiserver").with_file_name("kube-controller-manager");
         let mut controllers = Process::new(&program, shell.path("controllers.log"));

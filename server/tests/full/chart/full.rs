@@ -1,7 +1,7 @@
 use std::fs;
 
 use quorate::configuration::Configuration;
-use quorate_test_support::{postgres::PostgresServer, wait};
+use quorate_test_base::{postgres::PostgresServer, wait};
 use serde_json::{Value, json};
 
 use super::{
@@ -99,7 +99,7 @@ async fn api_server_accepts_every_variant() {
             "helm template {release} {CHART} {options} |
              kubectl create --validate=strict --warnings-as-errors --output name --filename -"
         ));
-        let name_of = |kind: &str| created.lines().find_map(|it| it.strip_prefix(kind));
+        let name_of = |kind: &str| created.lines().find_map(|line| line.strip_prefix(kind));
         let name = name_of("statefulset.apps/").unwrap();
         shell.get(&format!("pod/{name}-0")).await;
 
@@ -214,7 +214,7 @@ async fn drain_and_upgrade_complete_with_a_standby() {
     let selected = shell.run(&format!("{} --dry-run=client", delete.unwrap()));
     assert!(selected.contains("quorate-1"), "{selected}");
     let is_observed =
-        |it: &Value| it["status"]["observedGeneration"] == it["metadata"]["generation"];
+        |object: &Value| object["status"]["observedGeneration"] == object["metadata"]["generation"];
     shell.wait_for("statefulset/quorate", is_observed).await;
     remove_pod_during(shell, "quorate-1", commands_with("kubectl delete pod"));
     for name in ["pod/quorate-0", "pod/quorate-1"] {
@@ -265,9 +265,13 @@ fn report_running(shell: &Shell, name: &str, address: &str, ready: &str) {
 async fn wait_for_endpoints(shell: &Shell, service: &str, expected: &[&str]) {
     let holds = |slices: &Value| {
         let slices = list(&slices["items"]).iter();
-        let all: Vec<&Value> = slices.flat_map(|it| list(&it["endpoints"])).collect();
-        let ready = all.iter().filter(|it| it["conditions"]["ready"] == true);
-        let mut ready: Vec<&str> = ready.map(|it| text(&it["targetRef"]["name"])).collect();
+        let all: Vec<&Value> = slices.flat_map(|slice| list(&slice["endpoints"])).collect();
+        let ready = all
+            .iter()
+            .filter(|endpoint| endpoint["conditions"]["ready"] == true);
+        let mut ready: Vec<&str> = ready
+            .map(|endpoint| text(&endpoint["targetRef"]["name"]))
+            .collect();
         ready.sort_unstable();
         all.len() == 2 && ready == expected
     };

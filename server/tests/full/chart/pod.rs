@@ -8,7 +8,8 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use quorate_test_support::{http_client, ports, process::Process, wait};
+use quorate_test_base::{ports, process::Process, wait};
+use quorate_test_support::http_client;
 use serde_json::Value;
 
 use super::cluster::{QUORATE, Shell};
@@ -22,7 +23,10 @@ pub fn text(value: &Value) -> &str {
 }
 
 fn named<'a>(items: &'a Value, name: &Value) -> &'a Value {
-    list(items).iter().find(|it| it["name"] == *name).unwrap()
+    list(items)
+        .iter()
+        .find(|item| item["name"] == *name)
+        .unwrap()
 }
 
 pub struct Pod {
@@ -44,7 +48,7 @@ impl Pod {
             let target = root.join(text(&mount["mountPath"]).trim_start_matches('/'));
             match mount["subPath"].as_str() {
                 Some(path) => {
-                    let (_, content) = files.iter().find(|it| it.0 == Path::new(path)).unwrap();
+                    let (_, content) = files.iter().find(|file| file.0 == Path::new(path)).unwrap();
                     fs::write(target, content).unwrap();
                 }
                 None => project(&target, &files),
@@ -70,7 +74,9 @@ impl Pod {
             variables.push((text(&variable["name"]).to_owned(), value));
         }
         let arguments = list(&container["args"]).iter();
-        let arguments: Vec<String> = arguments.map(|it| relocate(text(it), &root)).collect();
+        let arguments: Vec<String> = arguments
+            .map(|argument| relocate(text(argument), &root))
+            .collect();
         let mut process = Process::new(Path::new(QUORATE), root.join("log"));
         process.start_with(|command| command.args(arguments).envs(variables));
         Self {
@@ -96,7 +102,7 @@ impl Pod {
     pub async fn passes(&self, probe: &str) -> bool {
         let path = text(&self.container[probe]["httpGet"]["path"]);
         let response = self.get(probe, path).await;
-        response.is_some_and(|it| it.status() == 200)
+        response.is_some_and(|response| response.status() == 200)
     }
 
     pub async fn wait_for(&self, probe: &str) {

@@ -2,10 +2,11 @@
 
 use quorate_control::{DefragmentSchedule, Schedule};
 use quorate_model::{Kind, PlanState, Task};
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::{Console, driver};
 use quorate_test_support::{
-    etcd::{self, Cluster, Shape},
-    wait,
+    etcd,
+    etcd::{Cluster, Shape},
 };
 use serde_json::json;
 
@@ -37,9 +38,9 @@ async fn schedule_defragments_all_members_leader_last() {
         200
     );
     // Freed pages count as unused only after later writes.
-    let is_freed = async |it: &Cluster| {
-        it.put(&leader, "same", 10).await;
-        let status = it.status(&leader).await.unwrap_or_default();
+    let is_freed = async |cluster: &Cluster| {
+        cluster.put(&leader, "same", 10).await;
+        let status = cluster.status(&leader).await.unwrap_or_default();
         let in_use = status["dbSizeInUse"]
             .as_str()
             .and_then(|text| text.parse::<u64>().ok());
@@ -47,7 +48,10 @@ async fn schedule_defragments_all_members_leader_last() {
     };
     cluster.until("the space is unused", 30, is_freed).await;
     let before = sizes(&cluster).await;
-    assert!(before.iter().all(|it| *it > 2 * UNUSED_BYTES), "{before:?}");
+    assert!(
+        before.iter().all(|bytes| *bytes > 2 * UNUSED_BYTES),
+        "{before:?}"
+    );
 
     let seeds = vec![cluster.node("n1").client.clone()];
     let console = Console::start_with(Kind::Etcd, driver(Kind::Etcd, seeds, ""), |settings| {
@@ -63,16 +67,25 @@ async fn schedule_defragments_all_members_leader_last() {
     let operator = control.access.command_line_operator();
     let plan = wait::for_some("a plan has ended", 150, async || {
         let plans = control.plans.list(&operator, Some("real"), None, 10).await;
-        plans.unwrap().items.pop().filter(|it| it.state.is_final())
+        plans
+            .unwrap()
+            .items
+            .pop()
+            .filter(|plan| plan.state.is_final())
     })
     .await;
 
     assert_eq!(plan.state, PlanState::Succeeded, "{plan:#?}");
-    let steps = plan.steps.iter().filter(|it| it.task == Task::Defragment);
-    let order: Vec<String> = steps.map(|it| it.member_id.clone().unwrap().0).collect();
+    let steps = plan
+        .steps
+        .iter()
+        .filter(|step| step.task == Task::Defragment);
+    let order: Vec<String> = steps
+        .map(|step| step.member_id.clone().unwrap().0)
+        .collect();
     assert_eq!(order.len(), 3, "{order:?}");
     assert_eq!(order[2], cluster.id(&leader), "{order:?}");
     let after = sizes(&cluster).await;
-    assert!(after.iter().all(|it| *it < UNUSED_BYTES), "{after:?}");
+    assert!(after.iter().all(|bytes| *bytes < UNUSED_BYTES), "{after:?}");
     console.running.stop().await;
 }

@@ -7,20 +7,21 @@ mod repair;
 
 use std::time::Duration;
 
-use quorate_drivers::{Connection, connect};
+use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::Kind;
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::{Console, act, issue, member, rules};
 use quorate_test_support::{
-    etcd::{self, Cluster, Shape},
-    wait,
+    etcd,
+    etcd::{Cluster, Shape},
 };
 use serde_json::{Value, json};
 
 pub async fn console(cluster: &Cluster) -> Console {
     let seeds = ["n1", "n2"].map(|name| cluster.node(name).client.clone());
-    let connection = Connection {
+    let connection = ConnectionSettings {
         change_timeout: Duration::from_secs(20),
-        ..Connection::new("real", Kind::Etcd, seeds.to_vec())
+        ..ConnectionSettings::new("real", Kind::Etcd, seeds.to_vec())
     };
     Console::start(Kind::Etcd, connect(connection).unwrap()).await
 }
@@ -31,16 +32,15 @@ pub async fn leader(cluster: &Cluster) -> String {
 
 /// A cluster in which many revisions of one key have filled the store of every member. Sometimes one
 /// store grows much faster than the others and raises the alarm alone; that is staged again.
-pub async fn full_cluster(has_learner: bool) -> Cluster {
+pub async fn full_cluster(shape: &Shape) -> Cluster {
     for _ in 0..4 {
         let shape = Shape {
-            learner: has_learner,
             options: vec!["--quota-backend-bytes=3000000".to_owned()],
-            ..Shape::default()
+            ..shape.clone()
         };
         let cluster = etcd::start(shape).await;
         let leader = leader(&cluster).await;
-        let is_full = async |it: &Cluster| it.put(&leader, "same", 30_000).await.0 != 200;
+        let is_full = async |cluster: &Cluster| cluster.put(&leader, "same", 30_000).await.0 != 200;
         cluster.until("a store is full", 30, is_full).await;
         cluster.wait_until_applied(&leader).await;
         // The size of a store changes only when it saves its batch of writes.
@@ -48,7 +48,9 @@ pub async fn full_cluster(has_learner: bool) -> Cluster {
             let mut smallest = u64::MAX;
             for node in &cluster.nodes {
                 let status = cluster.status(&node.name).await.unwrap_or_default();
-                let bytes = status["dbSize"].as_str().and_then(|it| it.parse().ok());
+                let bytes = status["dbSize"]
+                    .as_str()
+                    .and_then(|bytes| bytes.parse().ok());
                 smallest = smallest.min(bytes.unwrap_or(0));
             }
             (smallest >= 2_700_000).then_some(()).ok_or(())
@@ -89,9 +91,11 @@ async fn etcd_membership_changes_with_printed_manual_steps() {
     let command = note(&console.preview(&add).await, "etcd --name ");
     console.done(&add).await;
     let listed = cluster.members(&leader(&cluster).await).await;
-    let (n4, _, is_learner) = listed
+    let etcd::ListedEtcdMember {
+        id: n4, is_learner, ..
+    } = listed
         .into_iter()
-        .find(|(_, name, _)| name.is_empty())
+        .find(|member| member.name.is_empty())
         .unwrap();
     assert!(is_learner);
 
@@ -125,7 +129,7 @@ async fn etcd_membership_changes_with_printed_manual_steps() {
     console.done(&act("transfer", &n4)).await;
     let members = cluster.members("n1").await;
     assert!(
-        members.iter().all(|(_, _, learner)| !learner),
+        members.iter().all(|member| !member.is_learner),
         "{members:?}"
     );
     let status = cluster.status("n1").await.unwrap();
@@ -201,7 +205,8 @@ async fn report_a1_moved_etcd_member_still_replicates() {
     let mut followers = ["n1", "n2", "n3"]
         .into_iter()
         .filter(|name| *name != leader);
-    let (moved, other) = (followers.next().unwrap(), followers.next().unwrap());
+    let moved = followers.next().unwrap();
+    let other = followers.next().unwrap();
     let id = cluster.id(moved);
     cluster.move_peer(moved);
     // The response arrives only after the leader has confirmed its newest index on this member.
@@ -209,9 +214,9 @@ async fn report_a1_moved_etcd_member_still_replicates() {
         .until(
             "the moved member answers a linearizable read",
             60,
-            async |it| {
+            async |cluster| {
                 let read = json!({ "key": "AA==" });
-                it.call(moved, "kv/range", read).await.0 == 200
+                cluster.call(moved, "kv/range", read).await.0 == 200
             },
         )
         .await;

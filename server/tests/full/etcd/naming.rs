@@ -13,8 +13,12 @@ use crate::{
 
 /// The id of the member with this name.
 fn id(view: &Value, name: &str) -> String {
-    let mut members = view["members"].as_array().unwrap().iter();
-    let found = members.find(|member| member["name"] == name).unwrap();
+    let found = view["members"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|member| member["name"] == name)
+        .unwrap();
     found["id"].as_str().unwrap().to_owned()
 }
 
@@ -31,7 +35,8 @@ async fn c3_names_shown_are_accepted_everywhere() {
     let console = console(&cluster).await;
     let [one, other] = followers(&cluster).await;
     let view = console.view().await;
-    let (one_id, other_id) = (id(&view, &one), id(&view, &other));
+    let one_id = id(&view, &one);
+    let other_id = id(&view, &other);
     assert_ne!(one_id, one);
 
     // A maintenance, and the page of its member.
@@ -78,8 +83,14 @@ async fn c3_names_shown_are_accepted_everywhere() {
     let (code, output) = ctl(&console, &line).await;
     assert_eq!(code, 0, "{output}");
     let listed = cluster.members(&other).await;
-    assert!(listed.iter().all(|(id, ..)| *id != one_id), "{listed:?}");
-    assert!(listed.iter().any(|(id, ..)| *id == other_id), "{listed:?}");
+    assert!(
+        listed.iter().all(|member| member.id != one_id),
+        "{listed:?}"
+    );
+    assert!(
+        listed.iter().any(|member| member.id == other_id),
+        "{listed:?}"
+    );
     let (code, output) = ctl(&console, &line).await;
     assert_eq!(code, 1, "{output}");
     assert!(

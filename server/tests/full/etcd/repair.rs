@@ -52,7 +52,7 @@ async fn next_steps_replace_a_dead_member(version: Version) {
         let Some(verb) = step["action"]["action"].as_str() else {
             assert_eq!(step["command"], printed.as_str());
             cluster.start_manually("n4", &printed);
-            let answers = async |it: &etcd::Cluster| it.status("n4").await.is_some();
+            let answers = async |cluster: &etcd::Cluster| cluster.status("n4").await.is_some();
             cluster.until("n4 answers", 30, answers).await;
             taken.push("command".to_owned());
             continue;
@@ -78,7 +78,7 @@ async fn next_steps_replace_a_dead_member(version: Version) {
     assert!(
         members
             .iter()
-            .all(|(id, _, learner)| { !learner && *id != cluster.id(&dead) })
+            .all(|member| !member.is_learner && member.id != cluster.id(&dead))
     );
     console.running.stop().await;
 }
@@ -124,7 +124,7 @@ async fn c1_preview_rejects_new_etcd_member_while_one_is_dead() {
 async fn c2_printed_command_joins_cluster_of_unnamed_members() {
     let mut cluster = etcd::start(by_default()).await;
     let names = cluster.members("n1").await;
-    assert!(names.iter().all(|(_, name, _)| name == "default"));
+    assert!(names.iter().all(|member| member.name == "default"));
     let console = console(&cluster).await;
     let shown = console.view().await["members"].clone();
     for member in shown.as_array().unwrap() {
@@ -195,7 +195,7 @@ async fn single_etcd_voter_gets_second_voter() {
     let driver = driver(Kind::Etcd, seeds.collect(), "");
     let console = Console::start(Kind::Etcd, driver).await;
     console.done(&act("promote", &cluster.id("n2"))).await;
-    let (_, _, is_learner) = cluster.members("n1").await.pop().unwrap();
-    assert!(!is_learner);
+    let last = cluster.members("n1").await.pop().unwrap();
+    assert!(!last.is_learner);
     console.running.stop().await;
 }

@@ -48,10 +48,11 @@ async fn e4_stopped_member_is_urgent_only_if_it_stays_away() {
     let stopped = Instant::now();
     nodes.kill("c");
     for severity in ["warning", "critical"] {
-        let has_it = |view: &Value| {
-            issue(view, "member-unreachable", "c").is_some_and(|it| it["severity"] == severity)
+        let has_severity = |view: &Value| {
+            issue(view, "member-unreachable", "c")
+                .is_some_and(|issue| issue["severity"] == severity)
         };
-        let view = console.wait_for_view(severity, 60, has_it).await;
+        let view = console.wait_for_view(severity, 60, has_severity).await;
         let first = &view["issues"][0];
         assert_eq!(first["severity"], severity, "{view:#}");
         assert_eq!(first["next_steps"][0]["text"], "Start c again.");

@@ -5,7 +5,7 @@ use quorate_test_console::console::watching::{Console, act, driver, member};
 use quorate_test_support::hashicorp_raft::{Nodes, TOKEN};
 use serde_json::{Value, json};
 
-use crate::moved_voter;
+use crate::{moved_voter, moved_voter::NewAddress};
 
 /// The ids of the voters in the node's own configuration, sorted.
 async fn voters(nodes: &Nodes, id: &str) -> Vec<String> {
@@ -45,7 +45,7 @@ async fn report_a1_moved_voter_of_hashicorp_raft_does_not_count() {
 
     nodes.kill(moved);
     nodes.restart(moved, elsewhere);
-    let view = moved_voter::wait_until_excluded(&console, moved, true).await;
+    let view = moved_voter::wait_until_excluded(&console, moved, NewAddress::Known).await;
     let participation = &member(&view, moved)["participation"];
     assert_eq!(participation["reason"], "address-changed", "{view}");
     moved_voter::assert_removal_rejected(&console, healthy).await;

@@ -7,8 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_test_base::wait;
 use quorate_test_console::program::Program;
-use quorate_test_support::wait;
 use serde_json::Value;
 use site::{CLUSTER, Site};
 
@@ -171,7 +171,7 @@ async fn batch_tokens_are_replaced_before_they_end() {
 async fn wait_for_failure(quorate: &Program, words: &str) -> Value {
     let has_step = |view: &Value| {
         let found = issue(view, "login-failed", None);
-        found.is_some_and(|it| it["next_steps"].to_string().contains(words))
+        found.is_some_and(|issue| issue["next_steps"].to_string().contains(words))
     };
     quorate.wait_for_view(CLUSTER, words, has_step).await
 }

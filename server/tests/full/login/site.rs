@@ -3,12 +3,11 @@
 use std::{fs, process::Command};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use quorate_test_base::{process::succeed, tools};
 use quorate_test_console::program::Program;
 use quorate_test_support::{
     kubeadm::ControlPlane,
     openbao::{Certificate, Cluster, Seal, Shape},
-    process::succeed,
-    tools,
 };
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType,
@@ -142,9 +141,10 @@ impl Site {
 
     /// Acts as the issuer.
     fn write_jwt(&self) {
-        let (key, random) = (KeyPair::generate().unwrap(), SystemRandom::new());
+        let key = KeyPair::generate().unwrap();
+        let random = SystemRandom::new();
         fs::write(self.path("issuer.pem"), key.public_key_pem()).unwrap();
-        let now = quorate_drivers::clock::now().unix_ms() / 1_000;
+        let now = quorate_clock::now().unix_ms() / 1_000;
         let header = json!({ "alg": "ES256", "typ": "JWT" });
         let claims = json!({
             "sub": "quorate", "aud": CLUSTER, "iat": now, "nbf": now, "exp": now + 3_600,

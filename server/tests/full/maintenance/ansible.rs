@@ -3,11 +3,11 @@
 use std::{fs, os::unix::fs::PermissionsExt as _, process::Command};
 
 use futures::future::join_all;
-use quorate_test_console::program::Program;
-use quorate_test_support::{
+use quorate_test_base::{
     process::{run, succeed},
     tools,
 };
+use quorate_test_console::program::Program;
 use serde_json::json;
 
 use super::{
@@ -90,7 +90,8 @@ async fn playbook_restarts_hosts_in_turn_after_a_failure() {
     assert!(output.contains(open[0]["id"].as_str().unwrap()), "{output}");
 
     // The second run continues the maintenance that the first has left.
-    let (fleet, program) = (&fleet, &program);
+    let fleet = &fleet;
+    let program = &program;
     let restarts = HOSTS.map(|host| async move {
         let file = program.dir.path().join(format!("restart-host{host}"));
         let members = fleet.on_host(host);

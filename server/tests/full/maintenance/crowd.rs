@@ -6,8 +6,9 @@ use std::{
 };
 
 use futures::future::join_all;
+use quorate_test_base::{process::succeed, wait};
 use quorate_test_console::program::Program;
-use quorate_test_support::{process::succeed, seed, wait};
+use quorate_test_support::seed;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
@@ -93,7 +94,9 @@ impl Round {
         assert_eq!(granted["state"], "active", "{granted}");
         self.fleet.judge_grant(members);
 
-        let is_unclear = members.iter().any(|it| self.fleet.has_just_recovered(*it));
+        let is_unclear = members
+            .iter()
+            .any(|member| self.fleet.has_just_recovered(*member));
         if let Some(late_ms) = late_ms.filter(|_| !is_unclear) {
             release(caller, &path).await;
             sleep_ms(late_ms).await;
@@ -140,7 +143,8 @@ impl Round {
         loop {
             sleep_ms(random.random_range(0..8_000)).await;
             let member = *self.fleet.members.choose(&mut random).unwrap();
-            let (freezes, down_ms) = (random.random_bool(0.3), random.random_range(4_000..15_000));
+            let freezes = random.random_bool(0.3);
+            let down_ms = random.random_range(4_000..15_000);
             let has_failed = self.fleet.fail(member, freezes, down_ms).await;
             self.figures.borrow_mut().failures += u32::from(has_failed);
         }

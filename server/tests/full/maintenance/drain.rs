@@ -4,12 +4,14 @@
 use std::{fs, process::Command};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use quorate_test_base::{
+    process::{run, succeed},
+    tools, wait,
+};
 use quorate_test_console::program::Program;
 use quorate_test_support::{
     kubeadm::ControlPlane,
-    process::{run, succeed},
     relay::{Relay, tls_file},
-    tools, wait,
 };
 use serde_json::{Value, json};
 
@@ -108,7 +110,7 @@ impl Kubernetes {
         fleet.judge_grant(&[member]);
         let mut open = caller.open_maintenance().await;
         // The request of the other drain is listed while it is being checked.
-        open.retain(|it| !it["granted_at"].is_null());
+        open.retain(|maintenance| !maintenance["granted_at"].is_null());
         assert_eq!(open.len(), 1, "the other member is not back: {open:#?}");
         // A pod without a member does not have to wait.
         succeed(self.drain("monitoring")).await;

@@ -9,10 +9,11 @@ use std::{
 };
 
 use futures::future::join_all;
+use quorate_test_base::wait;
 use quorate_test_console::program::Program;
 use quorate_test_support::{
-    etcd::{self, Cluster, Shape},
-    wait,
+    etcd,
+    etcd::{Cluster, Shape},
 };
 use serde_json::Value;
 
@@ -104,7 +105,11 @@ impl GroupTable {
         let program = Program::start(&(configuration + tables), &[]).await;
         let count = self.clusters.borrow().len();
         for at in 0..count {
-            let voters = self.members.iter().filter(|it| it.cluster == at).count();
+            let voters = self
+                .members
+                .iter()
+                .filter(|member| member.cluster == at)
+                .count();
             let is_whole = |view: &Value| view["quorum"]["tolerates"] == voters / 2;
             let name = cluster_name(at);
             program.wait_for_view(&name, "all voters", is_whole).await;
@@ -131,7 +136,9 @@ impl GroupTable {
         };
         let mut has_others_out = false;
         for member in granted {
-            let voters = states.iter().filter(|(it, _)| it.cluster == member.cluster);
+            let voters = states
+                .iter()
+                .filter(|(other, _)| other.cluster == member.cluster);
             let voters: Vec<(&Member, &State)> = voters.collect();
             let out = voters.iter().filter(|(_, state)| is_out(state));
             let out: Vec<&Member> = out.map(|(voter, _)| *voter).collect();

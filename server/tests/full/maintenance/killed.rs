@@ -1,14 +1,15 @@
 //! Kills Quorate at random moments of plans that replace and restart the members of a real etcd cluster.
 
 use quorate_model::audit::{Entry, EntryKind};
+use quorate_test_base::{process, process::succeed, wait};
 use quorate_test_console::program::Program;
 use quorate_test_support::{
+    etcd,
     etcd::{
-        self, Cluster, Shape,
+        Cluster, ListedEtcdMember, Shape,
         received::{ACTIONS, Counts, Received},
     },
-    process::{self, succeed},
-    seed, wait,
+    seed,
 };
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
@@ -102,9 +103,13 @@ impl KillTest {
         self.run_plan(goal, kills).await;
         self.cluster.nodes.remove(2);
         let mut listed = self.cluster.members("n1").await;
-        let mut expected: Vec<(String, String, bool)> = Vec::new();
+        let mut expected: Vec<ListedEtcdMember> = Vec::new();
         for node in &self.cluster.nodes {
-            expected.push((node.id.clone(), node.name.clone(), false));
+            expected.push(ListedEtcdMember {
+                id: node.id.clone(),
+                name: node.name.clone(),
+                is_learner: false,
+            });
         }
         listed.sort();
         expected.sort();
@@ -263,8 +268,10 @@ impl KillTest {
         let received = self.check_limits(run).await;
         let entries = wait::for_some("every intent has an outcome", 90, async || {
             let entries = self.audit_entries().await;
-            let has_outcome = |seq: u64| entries.iter().any(|it| it.intent_seq == Some(seq));
-            let mut intents = entries.iter().filter(|it| it.kind == EntryKind::Intent);
+            let has_outcome = |seq: u64| entries.iter().any(|entry| entry.intent_seq == Some(seq));
+            let mut intents = entries
+                .iter()
+                .filter(|entry| entry.kind == EntryKind::Intent);
             let is_complete = intents.all(|intent| has_outcome(intent.seq));
             is_complete.then_some(entries)
         })
@@ -272,7 +279,8 @@ impl KillTest {
         for (action, _) in ACTIONS {
             let requests = received[action] - run.received[action];
             let of_plan = entries[run.entries..].iter();
-            let intents = of_plan.filter(|it| it.kind == EntryKind::Intent && it.action == action);
+            let intents =
+                of_plan.filter(|entry| entry.kind == EntryKind::Intent && entry.action == action);
             assert!(requests <= intents.count(), "{action} has no record");
             let is_planned = run.allowed[action] > run.received[action];
             assert!(requests > 0 || !is_planned, "{action} was not counted");

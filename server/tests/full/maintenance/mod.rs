@@ -12,8 +12,8 @@ mod reloaded;
 
 use std::{process::Command, time::Duration};
 
+use quorate_test_base::process;
 use quorate_test_console::{console, program::Program};
-use quorate_test_support::process;
 use serde_json::Value;
 
 const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");

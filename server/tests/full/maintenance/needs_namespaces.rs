@@ -2,13 +2,15 @@
 
 use std::{fs, path::Path, process::Command};
 
+use quorate_test_base::{
+    process::{Process, succeed},
+    tools, wait,
+};
 use quorate_test_console::{console, program::Program};
 use quorate_test_support::{
     dns::Dns,
     etcd::Version,
     own_network::{Machine, in_own_network},
-    process::{Process, succeed},
-    tools, wait,
 };
 use serde_json::{Value, json};
 
@@ -24,7 +26,8 @@ struct Host {
 impl Host {
     /// Its peers use a second network, so that only DNS shows who shares a machine.
     fn start_etcd(&mut self, dir: &Path) {
-        let (number, program) = (self.number, Version::V3_6.program());
+        let number = self.number;
+        let program = Version::V3_6.program();
         let data = dir.join(format!("etcd-{number}"));
         let peers = [1, 2, 3]
             .map(|peer| format!("etcd-{peer}=http://10.97.0.{peer}:2380"))
@@ -40,7 +43,8 @@ impl Host {
 
     fn start_bao(&mut self, dir: &Path) {
         self.bao = None;
-        let (number, address) = (self.number, &self.machine.host);
+        let number = self.number;
+        let address = &self.machine.host;
         let data = dir.join(format!("bao-{number}"));
         fs::create_dir_all(&data).unwrap();
         let configuration = json!({
@@ -85,8 +89,10 @@ async fn machine_with_two_names_stops_and_reboots_as_one() {
 }
 
 async fn stop_and_reboot() {
-    let (folder, dns) = (tempfile::tempdir().unwrap(), Dns::start().await);
-    let (dir, mut hosts) = (folder.path(), Vec::new());
+    let folder = tempfile::tempdir().unwrap();
+    let dns = Dns::start().await;
+    let dir = folder.path();
+    let mut hosts = Vec::new();
     for number in 1..=3 {
         let machine = Machine::create(number).await;
         dns.host_at(

@@ -1,10 +1,8 @@
 //! A host that is patched and then reboots slowly, and members that Quorate has never read.
 
+use quorate_test_base::process::succeed;
 use quorate_test_console::program::Program;
-use quorate_test_support::{
-    openbao::{Cluster, Shape},
-    process::succeed,
-};
+use quorate_test_support::openbao::{Cluster, Shape};
 use serde_json::{Value, json};
 
 use super::{

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_model::audit::Outcome;
-use quorate_test_support::process::{self, run};
+use quorate_test_base::{process, process::run};
 use serde_json::json;
 
 use super::{Caller, QUORATE, killed::KillTest};
@@ -22,7 +22,7 @@ fn usage(pid: u32) -> (u64, usize) {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
     let line = status
         .lines()
-        .find(|it| it.starts_with("RssAnon:"))
+        .find(|line| line.starts_with("RssAnon:"))
         .unwrap();
     let files = fs::read_dir(format!("/proc/{pid}/fd")).unwrap().count();
     (
@@ -59,11 +59,10 @@ async fn follow(caller: &Caller, path: &str, is_done: &AtomicBool) {
 #[tokio::test(flavor = "multi_thread")]
 async fn hundred_reloads_interrupt_no_plan_and_no_page() {
     let mut test = KillTest::start().await;
-    let (caller, pid) = (Caller::admin(&test.program), test.program.pid());
-    let (file, folder) = (
-        test.program.path("quorate.toml"),
-        test.program.path("storages"),
-    );
+    let caller = Caller::admin(&test.program);
+    let pid = test.program.pid();
+    let file = test.program.path("quorate.toml");
+    let folder = test.program.path("storages");
     let original = fs::read_to_string(&file).unwrap();
     let reload = async |text: &str| {
         fs::write(&file, text).unwrap();
@@ -71,7 +70,8 @@ async fn hundred_reloads_interrupt_no_plan_and_no_page() {
         command.args(["reload", "--config", &file]);
         run(command).await
     };
-    let (is_done, reloads) = (AtomicBool::new(false), AtomicUsize::new(0));
+    let is_done = AtomicBool::new(false);
+    let reloads = AtomicUsize::new(0);
     let plans = async {
         while reloads.load(Ordering::Relaxed) < RELOADS || test.plans() < 2 {
             test.next_plan(0).await;
@@ -79,7 +79,8 @@ async fn hundred_reloads_interrupt_no_plan_and_no_page() {
         is_done.store(true, Ordering::Relaxed);
     };
     let reloading = async {
-        let (mut rejected, mut warm) = (0, (0, 0));
+        let mut rejected = 0;
+        let mut warm = (0, 0);
         for number in 0..RELOADS {
             let valid = original.clone() + &additions(number, &folder);
             let (text, is_valid) = match number % 5 {
@@ -98,7 +99,7 @@ async fn hundred_reloads_interrupt_no_plan_and_no_page() {
         (rejected, warm, usage(pid))
     };
     let pages = futures::future::join_all(
-        ["/clusters/real/events"; 2].map(|it| follow(&caller, it, &is_done)),
+        ["/clusters/real/events"; 2].map(|path| follow(&caller, path, &is_done)),
     );
     let ((), (rejected, warm, last), _) = tokio::join!(plans, reloading, pages);
     eprintln!(
@@ -107,9 +108,9 @@ async fn hundred_reloads_interrupt_no_plan_and_no_page() {
     );
     assert!(last.0 < warm.0 + MOST_GROWTH_KB && last.1 < warm.1 + 20);
     let entries = test.audit_entries().await.into_iter();
-    let entries = entries.filter(|it| it.action == "configuration_reloaded");
+    let entries = entries.filter(|entry| entry.action == "configuration_reloaded");
     let (refused, applied): (Vec<_>, Vec<_>) =
-        entries.partition(|it| it.outcome == Some(Outcome::Refused));
+        entries.partition(|entry| entry.outcome == Some(Outcome::Refused));
     assert_eq!(
         (applied.len(), refused.len()),
         (RELOADS - rejected, rejected)

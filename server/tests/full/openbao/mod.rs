@@ -7,11 +7,11 @@ mod partitions;
 use std::time::{Duration, Instant};
 
 use quorate_model::Kind;
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::{Console, act, driver, issue, member, rules};
 use quorate_test_support::{
     lossy_proxy::{Dropped, LossyProxy},
     openbao::{Cluster, Shape},
-    wait,
 };
 use serde_json::{Value, json};
 
@@ -195,8 +195,10 @@ async fn accident_17_promotion_waits_until_steady_writes_end() {
     assert_eq!(status, 204, "{text}");
     let load = cluster.load(4).await;
     cluster
-        .until("autopilot holds n4 unhealthy", 30, async |it| {
-            let (_, state) = it.get(&leader, "sys/storage/raft/autopilot/state").await;
+        .until("autopilot holds n4 unhealthy", 30, async |cluster| {
+            let (_, state) = cluster
+                .get(&leader, "sys/storage/raft/autopilot/state")
+                .await;
             state["data"]["servers"]["n4"]["healthy"] == false
         })
         .await;
@@ -255,8 +257,8 @@ async fn accident_18_and_20_removes_only_members_and_joins_only_new_nodes() {
     cluster.node_mut("n4").stop().await;
     cluster.node_mut("n4").start();
     cluster
-        .until("n4 is up again", 60, async |it| {
-            it.health("n4").await.is_some()
+        .until("n4 is up again", 60, async |cluster| {
+            cluster.health("n4").await.is_some()
         })
         .await;
     let again = console.accepted(&join(&cluster.node("n4").api)).await;
@@ -280,7 +282,8 @@ async fn accident_21_killed_leader_is_not_reported_as_agreed() {
     let dead = leader(&cluster).await;
     cluster.node_mut(&dead).kill();
     let killed = Instant::now();
-    let (mut is_unreported, mut is_named) = (false, false);
+    let mut is_unreported = false;
+    let mut is_named = false;
     let agreed = loop {
         let view = console.view().await;
         let leader = &view["leader"];
@@ -334,11 +337,13 @@ async fn accident_39_change_with_lost_response_is_sent_once() {
         node.start();
     }
     cluster
-        .until("all are back", 60, async |it| {
-            let Some(leader) = it.leader().await else {
+        .until("all are back", 60, async |cluster| {
+            let Some(leader) = cluster.leader().await else {
                 return false;
             };
-            let (_, state) = it.get(&leader, "sys/storage/raft/autopilot/state").await;
+            let (_, state) = cluster
+                .get(&leader, "sys/storage/raft/autopilot/state")
+                .await;
             state["data"]["healthy"] == true
         })
         .await;

@@ -9,7 +9,7 @@ use quorate_test_console::console::{
 use quorate_test_support::openbao::{Cluster, Shape};
 use serde_json::{Value, json};
 
-use crate::moved_voter;
+use crate::{moved_voter, moved_voter::NewAddress};
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -44,8 +44,10 @@ impl MovedVoterSetup {
             console.done(&json!({ "action": "transfer" })).await;
         }
         let leader = cluster.leader().await.unwrap();
-        let mut others = ["n1", "n2", "n3"].into_iter();
-        let healthy = others.find(|id| *id != leader && *id != moved).unwrap();
+        let healthy = ["n1", "n2", "n3"]
+            .into_iter()
+            .find(|id| *id != leader && *id != moved)
+            .unwrap();
         Self {
             moved: moved.to_owned(),
             healthy: healthy.to_owned(),
@@ -74,7 +76,8 @@ impl MovedVoterSetup {
     /// Checks that the moved voter does not count and the other follower cannot be taken out.
     async fn assert_moved_voter_excluded(&self) -> Value {
         let running = &self.cluster.node(&self.moved).cluster;
-        let view = moved_voter::wait_until_excluded(&self.console, &self.moved, true).await;
+        let view =
+            moved_voter::wait_until_excluded(&self.console, &self.moved, NewAddress::Known).await;
         let participation = &member(&view, &self.moved)["participation"];
         assert_eq!(participation["reason"], "address-changed", "{view}");
         assert_eq!(participation["running_address"], json!(running));
@@ -85,7 +88,7 @@ impl MovedVoterSetup {
     }
 
     /// Checks that a removal of `healthy` is rejected, or ends without being sent.
-    async fn assert_removal_not_sent(&self, (status, answer): (u16, Value)) {
+    async fn assert_removal_not_sent(&self, status: u16, answer: Value) {
         let outcome = match status {
             200 | 202 => self.console.end(answer["id"].as_str().unwrap()).await,
             409 | 422 => answer,
@@ -98,7 +101,8 @@ impl MovedVoterSetup {
     }
 
     async fn repair_by_next_steps(&mut self, view: &Value) {
-        let (cluster, moved) = (&mut self.cluster, &self.moved);
+        let cluster = &mut self.cluster;
+        let moved = &self.moved;
         let start_empty = async |_: &str| {
             let node = cluster.node_mut(moved);
             node.stop().await;
@@ -117,13 +121,13 @@ impl MovedVoterSetup {
 async fn joins_by_itself(cluster: &Cluster, id: &str) -> bool {
     let joins = !cluster.node(id).retry_join.is_empty();
     cluster
-        .until("it has started without data", 60, async |it| {
+        .until("it has started without data", 60, async |cluster| {
             if joins {
-                let leader = it.leader().await.unwrap_or_default();
-                let members = it.members(&leader).await;
+                let leader = cluster.leader().await.unwrap_or_default();
+                let members = cluster.members(&leader).await;
                 members.iter().any(|(member, _)| member == id)
             } else {
-                it.health(id).await == Some(501)
+                cluster.health(id).await == Some(501)
             }
         })
         .await;
@@ -171,11 +175,11 @@ async fn report_a1_voter_moves_between_preview_and_submit() {
     assert_eq!(rules(&preview["checks"], "refuse"), [""; 0]);
     setup.move_voter().await;
     let fingerprint = &preview["fingerprint"];
-    let answer = setup
+    let (status, answer) = setup
         .console
         .submit_on(&remove, "fingerprint", fingerprint)
         .await;
-    setup.assert_removal_not_sent(answer).await;
+    setup.assert_removal_not_sent(status, answer).await;
     setup.console.running.stop().await;
 }
 
@@ -204,7 +208,8 @@ async fn report_a1_voter_moves_before_the_approval() {
     let call = setup.console.running.call("POST", &path);
     let call = call.bearer_auth(approver).json(&json!({}));
     let response = call.send().await.unwrap();
-    let answer = (response.status().as_u16(), console::json(response).await);
-    setup.assert_removal_not_sent(answer).await;
+    let status = response.status().as_u16();
+    let answer = console::json(response).await;
+    setup.assert_removal_not_sent(status, answer).await;
     setup.console.running.stop().await;
 }

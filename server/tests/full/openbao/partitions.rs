@@ -25,7 +25,8 @@ async fn removal_waits_for_replication(cluster: &Cluster, token: &str, traffic: 
     let console = Console::start(Kind::Openbao, driver).await;
     let leader = cluster.leader().await.unwrap();
     let mut followers = ["n1", "n2", "n3"].into_iter().filter(|id| *id != leader);
-    let (healthy, cut) = (followers.next().unwrap(), followers.next().unwrap());
+    let healthy = followers.next().unwrap();
+    let cut = followers.next().unwrap();
 
     let network = cluster.network.as_ref().unwrap();
     network.cut_traffic(cut, traffic);
@@ -135,7 +136,8 @@ async fn cut_off_voter_does_not_void_proof_of_others() {
     let console = Console::start(Kind::Openbao, Arc::clone(&driver)).await;
     let leader = cluster.leader().await.unwrap();
     let mut followers = ["n1", "n2", "n3"].into_iter().filter(|id| *id != leader);
-    let (healthy, cut) = (followers.next().unwrap(), followers.next().unwrap());
+    let healthy = followers.next().unwrap();
+    let cut = followers.next().unwrap();
 
     cluster.network.as_ref().unwrap().cut(cut);
     let members = [healthy, cut].map(MemberId::from);

@@ -3,14 +3,12 @@
 
 use std::{path::Path, time::Duration};
 
+use quorate_test_base::wait;
 use quorate_test_console::{
     object_storage::{ObjectStorage, new_identity},
     program::Program,
 };
-use quorate_test_support::{
-    etcd::{self, Shape},
-    seed, wait,
-};
+use quorate_test_support::{etcd, etcd::Shape, seed};
 use serde_json::Value;
 
 /// Downloads what the storage lists as complete, except `checked`, and compares it with its manifest. Returns
@@ -43,8 +41,14 @@ async fn begin(program: &Program) {
     .await;
 }
 
-/// With `waits_for_copies`, all copies that failed must be stored in the end.
-async fn kill_during_snapshots(rounds: u32, megabytes: usize, waits_for_copies: bool) {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum FailedCopies {
+    MayRemain,
+    /// All of them must be stored in the end.
+    Awaited,
+}
+
+async fn kill_during_snapshots(rounds: u32, megabytes: usize, copies: FailedCopies) {
     let shape = Shape {
         voters: 1,
         has_peer_proxies: false,
@@ -64,7 +68,8 @@ async fn kill_during_snapshots(rounds: u32, megabytes: usize, waits_for_copies: 
         new_identity(&identity),
     );
     let mut program = Program::start(&configuration, &[]).await;
-    let (mut random, mut checked) = (seed() % 2_147_483_646 + 1, Vec::new());
+    let mut random = seed() % 2_147_483_646 + 1;
+    let mut checked = Vec::new();
     for round in 0..rounds {
         begin(&program).await;
         random = random * 48_271 % 2_147_483_647;
@@ -93,19 +98,20 @@ async fn kill_during_snapshots(rounds: u32, megabytes: usize, waits_for_copies: 
     .await;
     assert!(outcome.contains("Stored in backups"), "{outcome}");
     // Failed copies are repeated once a minute.
-    let is_missing = |it: &Value| it["here"] == true && it["copies"][0]["state"] != "stored";
+    let is_missing =
+        |snapshot: &Value| snapshot["here"] == true && snapshot["copies"][0]["state"] != "stored";
     let known = wait::for_some("all snapshots are stored", 180, async || {
         let (_, text) = program.ctl(&["snapshots", "real", "--json"]).await;
         let known: Value = serde_json::from_str(&text).unwrap();
         let known = known["items"].as_array().unwrap().clone();
-        let is_waiting = waits_for_copies && known.iter().any(is_missing);
+        let is_waiting = copies == FailedCopies::Awaited && known.iter().any(is_missing);
         (!is_waiting).then_some(known)
     })
     .await;
     let listed = check_listed(&storage, &identity, &[]).await;
     for snapshot in known
         .iter()
-        .filter(|it| it["copies"][0]["state"] == "stored")
+        .filter(|snapshot| snapshot["copies"][0]["state"] == "stored")
     {
         let id = snapshot["id"].as_str().unwrap();
         assert!(listed.iter().any(|listed| listed == id), "{id} is lost");
@@ -114,12 +120,12 @@ async fn kill_during_snapshots(rounds: u32, megabytes: usize, waits_for_copies: 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_snapshot_is_never_listed_incomplete() {
-    kill_during_snapshots(5, 1, false).await;
+    kill_during_snapshots(5, 1, FailedCopies::MayRemain).await;
 }
 
 /// These snapshots are uploaded in several parts.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "soak"]
 async fn soak_killed_snapshot_is_never_listed_incomplete() {
-    kill_during_snapshots(50, 20, true).await;
+    kill_during_snapshots(50, 20, FailedCopies::Awaited).await;
 }

@@ -7,18 +7,14 @@ mod needs_namespaces;
 use std::{path::Path, process::Command, sync::Arc};
 
 use quorate_control::{Schedule, SnapshotSchedule};
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::{ClusterSelector, KeepRule, Kind};
+use quorate_test_base::{process::Process, tools, wait};
 use quorate_test_console::{
     console::watching::{Console, driver},
     object_storage::{ObjectStorage, new_identity, store_snapshot},
 };
-use quorate_test_support::{
-    etcd,
-    openbao::{self, Cluster},
-    process::Process,
-    tools, wait,
-};
+use quorate_test_support::{etcd, openbao, openbao::Cluster};
 use serde_json::{Value, json};
 
 /// Runs a program that must succeed. Returns its output.
@@ -32,7 +28,8 @@ fn run(command: &mut Command) -> String {
 /// Waits for a snapshot of the schedule, and writes it to `out` with `quorate snapshot fetch`.
 async fn scheduled_snapshot(
     storage: &ObjectStorage,
-    (kind, driver): (Kind, Arc<dyn Driver>),
+    kind: Kind,
+    driver: Arc<dyn Driver>,
     folder: &Path,
     out: &Path,
 ) {
@@ -100,8 +97,8 @@ async fn scheduled_etcd_snapshot_is_restored_from_object_storage() {
     let seeds = vec![cluster.node("n1").client.clone()];
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("etcd.snap");
-    let backend = (Kind::Etcd, driver(Kind::Etcd, seeds, ""));
-    scheduled_snapshot(&storage, backend, folder.path(), &file).await;
+    let backend = driver(Kind::Etcd, seeds, "");
+    scheduled_snapshot(&storage, Kind::Etcd, backend, folder.path(), &file).await;
     drop(cluster);
 
     let data = folder.path().join("restored");
@@ -144,8 +141,7 @@ async fn scheduled_openbao_snapshot_is_restored_from_object_storage() {
     let file = folder.path().join("openbao.snap");
     let seeds = vec![cluster.nodes[0].api.clone()];
     let backend = driver(Kind::Openbao, seeds, &cluster.operator);
-    let backend = (Kind::Openbao, backend);
-    scheduled_snapshot(&storage, backend, folder.path(), &file).await;
+    scheduled_snapshot(&storage, Kind::Openbao, backend, folder.path(), &file).await;
 
     let lost = json!({ "policy": "path \"none\" { capabilities = [\"deny\"] }" });
     assert_eq!(cluster.put(&id, POLICY, lost).await.0, 204);

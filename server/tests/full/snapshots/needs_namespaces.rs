@@ -10,11 +10,11 @@ use std::{
 };
 
 use axum::{Router, http::StatusCode, routing::put};
+use quorate_test_base::{tools, wait};
 use quorate_test_console::program::Program;
 use quorate_test_support::{
     etcd,
     openbao::{Cluster, Seal, Shape},
-    tools, wait,
 };
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, process::Command};
@@ -216,10 +216,8 @@ async fn etcd_snapshot_loads_unless_it_is_damaged_or_of_another_cluster() {
     assert_eq!(reported(&quorate).await["passed"], true);
 
     // The good file in the data directory must not hide this.
-    let (id, folder) = (
-        result["snapshot"].as_str().unwrap(),
-        storage.path().join("snapshots"),
-    );
+    let id = result["snapshot"].as_str().unwrap();
+    let folder = storage.path().join("snapshots");
     change_one_bit(&folder.join(format!("real/{id}.snap")));
     expect(&mut test("real"), None, Some("damaged")).await;
     assert_eq!(reported(&quorate).await["failure"], "damaged");

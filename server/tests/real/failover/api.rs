@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use quorate_model::audit::Entry;
+use quorate_test_base::wait;
 use quorate_test_console::console::{self, Form as _};
-use quorate_test_support::wait;
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 
@@ -35,11 +35,11 @@ async fn send(request: RequestBuilder) -> Reply {
 }
 
 /// Whether the response proves that nothing was done.
-fn is_turned_away((status, body): &Reply) -> bool {
+fn is_turned_away(status: u16, body: &Value) -> bool {
     let is_of_nginx = body
         .as_str()
-        .is_some_and(|it| it.starts_with("No instance"));
-    *status == 503 && (is_of_nginx || body["code"] == "standby" || body["code"] == "database-down")
+        .is_some_and(|text| text.starts_with("No instance"));
+    status == 503 && (is_of_nginx || body["code"] == "standby" || body["code"] == "database-down")
 }
 
 impl Api {
@@ -112,7 +112,10 @@ impl Api {
     /// Repeats the request only while nothing was done.
     pub async fn post(&self, path: &str, body: &Value) -> Reply {
         let write = || self.post_once(path, body);
-        wait::for_value(path, TIMEOUT, write, |reply| !is_turned_away(reply)).await
+        wait::for_value(path, TIMEOUT, write, |(status, body)| {
+            !is_turned_away(*status, body)
+        })
+        .await
     }
 
     /// Submits a change, and repeats it with the same key until there is a clear response. `key` is also its

@@ -7,7 +7,7 @@ use std::{
 };
 
 use axum::{Json, Router};
-use quorate_test_support::{postgres::output, wait};
+use quorate_test_base::{postgres::output, wait};
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -52,7 +52,8 @@ impl Receiver {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_database_is_notified_and_polling_continues() {
-    let (mut workload, receiver) = (Workload::start().await, Receiver::default());
+    let mut workload = Workload::start().await;
+    let receiver = Receiver::default();
     let tables = receiver.listen().await + workload.configuration().as_str();
     let pair = Pair::start(&tables).await;
     let api = pair.api(0);
@@ -104,7 +105,8 @@ async fn lost_database_is_notified_and_polling_continues() {
         .await;
     // Longer than an issue waits for its notification.
     sleep_ms(6_000).await;
-    let (issues, mut known) = (receiver.issues(), BTreeSet::new());
+    let issues = receiver.issues();
+    let mut known = BTreeSet::new();
     for issue in &issues {
         let key = json!([issue["code"], issue["member"], issue["resolved"]]);
         assert!(known.insert(key.to_string()), "twice: {key}\n{issues:#?}");
@@ -117,10 +119,8 @@ async fn lost_database_is_notified_and_polling_continues() {
 async fn restore_older_dump(pair: &mut Pair, failed: usize) -> String {
     let api = pair.api(0);
     let session = pair.sign_in(0, &api, "operator-1").await;
-    let (file, mut dump) = (
-        pair.instances[0].path("dump"),
-        pair.postgres.client("pg_dump"),
-    );
+    let file = pair.instances[0].path("dump");
+    let mut dump = pair.postgres.client("pg_dump");
     dump.arg("--create").arg(&pair.database);
     fs::write(&file, output(&mut dump) + "\n").unwrap();
 
@@ -144,12 +144,13 @@ async fn restore_older_dump(pair: &mut Pair, failed: usize) -> String {
 
 async fn has_audit_issue(api: &Api) -> bool {
     let issues = api.items("/issues").await;
-    issues.iter().any(|it| it["code"] == "audit-refuses")
+    issues.iter().any(|issue| issue["code"] == "audit-refuses")
 }
 
 /// `witness` is the only instance that runs after the restore.
 async fn notice_restore(witness: usize) {
-    let (mut pair, other) = (Pair::start(SIMULATED).await, 1 - witness);
+    let mut pair = Pair::start(SIMULATED).await;
+    let other = 1 - witness;
     let session = restore_older_dump(&mut pair, other).await;
     let api = pair.api(witness);
     let is_suspended = |reply: &Reply| {

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use quorate_test_support::{process::Process, relay::tls_file, tools};
+use quorate_test_base::{process::Process, tools};
+use quorate_test_support::relay::tls_file;
 
 use super::pair::Pair;
 

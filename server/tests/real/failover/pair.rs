@@ -2,10 +2,11 @@
 
 use std::{fs, os::unix::fs::DirBuilderExt as _, path::Path};
 
-use quorate_test_support::{
+use quorate_test_base::{
     ports,
     postgres::{PostgresServer, TestDatabase},
-    process::{self, Process, succeed},
+    process,
+    process::{Process, succeed},
     wait,
 };
 use serde_json::Value;
@@ -37,7 +38,9 @@ impl Instance {
             port: ports::reserve(),
             folder,
         };
-        let (port, data, url_file) = (instance.port, instance.path("data"), instance.path("url"));
+        let port = instance.port;
+        let data = instance.path("data");
+        let url_file = instance.path("url");
         fs::DirBuilder::new().mode(0o700).create(&data).unwrap();
         database.write_url(Path::new(&url_file), instance.relay.port);
         let configuration = format!(
@@ -91,7 +94,7 @@ url_file = "{url_file}"
         wait::for_some("a checkpoint is remembered", TIMEOUT, async || {
             let file = fs::read(self.path("data/audit-checkpoint.json")).ok()?;
             let checkpoint: Value = serde_json::from_slice(&file).ok()?;
-            (checkpoint["size"].as_u64()? >= seq).then_some(())
+            (checkpoint["data"]["size"].as_u64()? >= seq).then_some(())
         })
         .await;
     }
@@ -131,7 +134,8 @@ impl Pair {
     /// The second instance does not run, and has no signing key.
     pub async fn start_first(tables: &str) -> Self {
         let postgres = PostgresServer::new();
-        let (database, proxy_port) = (postgres.create_database(), ports::reserve());
+        let database = postgres.create_database();
+        let proxy_port = ports::reserve();
         let mut pair = Self {
             instances: [
                 Instance::new(postgres.port, &database, proxy_port, tables).await,
@@ -149,7 +153,7 @@ impl Pair {
         // The secret is the last line of stdout, and stderr follows it.
         let token = output
             .lines()
-            .rfind(|it| !it.is_empty() && !it.contains(' '));
+            .rfind(|line| !line.is_empty() && !line.contains(' '));
         pair.token = token.unwrap().to_owned();
         pair.instances[0].wait_for_checkpoint(1).await;
         pair
@@ -200,10 +204,11 @@ impl Pair {
 
     /// Waits until an instance is ready, and returns which.
     pub async fn active(&self) -> usize {
-        let (first, second) = (self.api(0), self.api(1));
+        let first = self.api(0);
+        let second = self.api(1);
         wait::for_some("an instance is ready", TIMEOUT, async || {
             let are_ready = [first.is_ready().await, second.is_ready().await];
-            are_ready.iter().position(|it| *it)
+            are_ready.iter().position(|is_ready| *is_ready)
         })
         .await
     }

@@ -33,7 +33,8 @@ impl DatabaseRelay {
             route: watch::Sender::new(Some(server)),
             has_written: Arc::default(),
         };
-        let (route, has_written) = (relay.route.subscribe(), Arc::clone(&relay.has_written));
+        let route = relay.route.subscribe();
+        let has_written = Arc::clone(&relay.has_written);
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 tokio::spawn(forward(near, route.clone(), Arc::clone(&has_written)));
@@ -72,7 +73,8 @@ async fn forward(
     let mut far = TcpStream::connect(("127.0.0.1", port)).await.ok()?;
     near.set_nodelay(true).ok()?;
     far.set_nodelay(true).ok()?;
-    let ((near_in, near_out), (far_in, far_out)) = (near.split(), far.split());
+    let (near_in, near_out) = near.split();
+    let (far_in, far_out) = far.split();
     tokio::select! {
         ended = copy(near_in, far_out, route.clone(), Some(&*has_written)) => ended,
         ended = copy(far_in, near_out, route.clone(), None) => ended,
@@ -105,5 +107,7 @@ async fn copy(
 
 fn is_writing(sent: &[u8]) -> bool {
     let text = String::from_utf8_lossy(sent);
-    WRITING_STATEMENTS.iter().any(|it| text.contains(*it))
+    WRITING_STATEMENTS
+        .iter()
+        .any(|statement| text.contains(*statement))
 }

@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_model::audit::{Entry, EntryKind};
-use quorate_test_support::{postgres::PostgresServer, process::Process, wait};
+use quorate_test_base::{postgres::PostgresServer, process::Process, wait};
 use serde_json::json;
 use tokio::{sync::oneshot, task::JoinSet};
 
@@ -113,7 +113,8 @@ impl Installation {
 async fn wait_until_served(api: &Api, session: &str) {
     let mut requests = JoinSet::new();
     wait::for_some("nginx serves a page", TIMEOUT, async || {
-        let (api, session) = (api.clone(), session.to_owned());
+        let api = api.clone();
+        let session = session.to_owned();
         requests.spawn(async move { api.open_page(&session).await });
         let status = requests.try_join_next()?.unwrap();
         assert_ne!(status, 303, "the session has ended");
@@ -161,7 +162,7 @@ impl EntryWriter {
     /// None is lost, and nginx has repeated no request.
     fn check(&self, entries: &[Entry]) {
         for (reason, is_acknowledged) in &self.sent {
-            let has_reason = |it: &&Entry| it.reason.as_ref() == Some(reason);
+            let has_reason = |entry: &&Entry| entry.reason.as_ref() == Some(reason);
             let found = entries.iter().filter(has_reason).count();
             assert!(found <= 1, "{reason} was processed twice");
             assert!(found == 1 || !is_acknowledged, "{reason} is lost");
@@ -200,7 +201,8 @@ impl Rounds {
     }
 
     async fn run(&mut self, fault: Fault, work: Work) -> Duration {
-        let (installation, api) = (&mut self.installation, &self.api);
+        let installation = &mut self.installation;
+        let api = &self.api;
         let pair = &installation.pair;
         let active = pair.active().await;
         let watching = forbid_two_ready_instances(pair.api(0), pair.api(1));
@@ -226,7 +228,8 @@ impl Rounds {
     }
 
     async fn check(&mut self) {
-        let (pair, api) = (&self.installation.pair, &self.api);
+        let pair = &self.installation.pair;
+        let api = &self.api;
         wait::for_some(
             "no change, maintenance or plan is open",
             TIMEOUT,
@@ -239,8 +242,10 @@ impl Rounds {
         .await;
         let entries = wait::for_some("every intent has an outcome", TIMEOUT, async || {
             let entries = api.audit_entries().await;
-            let has_outcome = |seq: u64| entries.iter().any(|it| it.intent_seq == Some(seq));
-            let mut intents = entries.iter().filter(|it| it.kind == EntryKind::Intent);
+            let has_outcome = |seq: u64| entries.iter().any(|entry| entry.intent_seq == Some(seq));
+            let mut intents = entries
+                .iter()
+                .filter(|entry| entry.kind == EntryKind::Intent);
             let is_complete = intents.all(|intent| has_outcome(intent.seq));
             is_complete.then_some(entries)
         })
@@ -264,7 +269,8 @@ impl Rounds {
 
 /// Returns the longest time without service.
 async fn run_rounds(rounds: impl IntoIterator<Item = (Fault, Work)>) -> Duration {
-    let (mut test, mut longest) = (Rounds::start().await, Duration::ZERO);
+    let mut test = Rounds::start().await;
+    let mut longest = Duration::ZERO;
     for (fault, work) in rounds {
         if matches!(fault, Fault::PromoteReplica) {
             test.installation.add_synchronous_replica().await;

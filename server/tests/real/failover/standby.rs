@@ -2,8 +2,9 @@
 
 use std::{fs, time::Duration};
 
+use quorate_test_base::wait;
 use quorate_test_console::program::Program;
-use quorate_test_support::wait;
+use quorate_test_support::etcd::ListedEtcdMember;
 use serde_json::json;
 
 use super::{
@@ -35,7 +36,11 @@ async fn instance_frozen_after_its_intent_sends_nothing() {
         if sent_before_freeze == before {
             let members = workload.cluster.members("n1").await;
             assert!(
-                members.contains(&(learner, name.to_owned(), true)),
+                members.contains(&ListedEtcdMember {
+                    id: learner,
+                    name: name.to_owned(),
+                    is_learner: true
+                }),
                 "{members:?}"
             );
             let changes = pair.api(1 - active).items("/changes").await;
@@ -48,7 +53,8 @@ async fn instance_frozen_after_its_intent_sends_nothing() {
 }
 
 async fn freeze_during_promotion(pair: &Pair, at: usize, learner: &str) {
-    let (api, process) = (pair.api(at), &pair.instances[at].process);
+    let api = pair.api(at);
+    let process = &pair.instances[at].process;
     let sendings = || process.log().matches("sending intent=").count();
     let before = sendings();
     let submitting = async {
@@ -74,7 +80,8 @@ async fn standby_takes_over_only_with_the_signing_key() {
     let mut pair = Pair::start_first(SIMULATED).await;
     pair.instances[0].process.stop().await;
     pair.instances[1].start();
-    let (standby, api) = (&pair.instances[1], pair.api(1));
+    let standby = &pair.instances[1];
+    let api = pair.api(1);
     let refuses = async |why: &str| {
         standby.wait_for_log(why).await;
         assert_eq!(api.probe("/readyz").await.1["code"], "standby");
@@ -105,11 +112,12 @@ async fn standby_takes_over_only_with_the_signing_key() {
 #[tokio::test(flavor = "multi_thread")]
 async fn standby_with_a_retired_key_reports_that() {
     let pair = Pair::start(SIMULATED).await;
-    let (active, standby) = (&pair.instances[0], &pair.instances[1]);
+    let active = &pair.instances[0];
+    let standby = &pair.instances[1];
     let listed = active.run(&["audit", "key", "list"]).await;
     let old = listed
         .split_whitespace()
-        .find(|it| it.contains('+'))
+        .find(|word| word.contains('+'))
         .unwrap();
     let old: Vec<&str> = old.splitn(3, '+').take(2).collect();
     active.run(&["audit", "key", "add"]).await;
@@ -122,7 +130,8 @@ async fn standby_with_a_retired_key_reports_that() {
 #[tokio::test(flavor = "multi_thread")]
 async fn standby_reloads_and_writes_nothing() {
     let mut pair = Pair::start(SIMULATED).await;
-    let (standby, api) = (&pair.instances[1], pair.api(1));
+    let standby = &pair.instances[1];
+    let api = pair.api(1);
     assert_eq!(api.probe("/healthz").await.0, 200);
     let (status, refusal) = api.post_once("/policies/pause", &json!({})).await;
     assert_eq!((status, &refusal["code"]), (503, &json!("standby")));

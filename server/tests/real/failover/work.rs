@@ -1,12 +1,14 @@
 //! What people and programs do with a real etcd cluster while an instance or the database fails.
 
 use quorate_model::audit::{Entry, EntryKind};
+use quorate_test_base::wait;
 use quorate_test_support::{
+    etcd,
     etcd::{
-        self, Cluster, Shape,
+        Cluster, ListedEtcdMember, Shape,
         received::{ACTIONS, Counts, Received},
     },
-    seed, wait,
+    seed,
 };
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
 use serde_json::{Value, json};
@@ -91,7 +93,8 @@ impl Workload {
 
     async fn transfer(&mut self, api: &Api, trigger: Trigger) {
         trigger.send(self.random.random_range(0..400)).unwrap();
-        let (cluster, reason) = (&self.cluster, self.reason());
+        let cluster = &self.cluster;
+        let reason = self.reason();
         let id = wait::for_some("the transfer is accepted", TIMEOUT, async || {
             let member = cluster.id(&cluster.follower().await);
             let change = json!({ "action": "transfer", "member": member });
@@ -109,7 +112,7 @@ impl Workload {
     /// One of them is the leader, so its grant includes a transfer.
     async fn request_two_stops(&mut self, api: &Api, trigger: Trigger) {
         let leader = self.cluster.settled_leader().await;
-        let mut names = self.cluster.nodes.iter().map(|it| it.name.clone());
+        let mut names = self.cluster.nodes.iter().map(|node| node.name.clone());
         let follower = names.find(|name| *name != leader).unwrap();
         trigger.send(self.random.random_range(0..1_500)).unwrap();
         tokio::join!(request_stop(api, &leader), request_stop(api, &follower));
@@ -158,10 +161,8 @@ impl Workload {
     }
 
     async fn replace_member(&mut self, api: &Api, trigger: Trigger) {
-        let (old, new) = (
-            self.cluster.nodes[2].name.clone(),
-            format!("n{}", self.round + 3),
-        );
+        let old = self.cluster.nodes[2].name.clone();
+        let new = format!("n{}", self.round + 3);
         let address = self.cluster.new_member(&new).await;
         let goal = json!({ "goal": "replace", "member": old, "with": [address] });
         let plan = self.submit_plan(api, goal).await;
@@ -177,7 +178,9 @@ impl Workload {
 
         let mut allowed = self.before.clone();
         allowed.values_mut().for_each(|count| *count += 1);
-        let (mut trigger, mut carried_out, mut is_resumed) = (Some(trigger), None, false);
+        let mut trigger = Some(trigger);
+        let mut carried_out = None;
+        let mut is_resumed = false;
         let mut counted_at = None;
         wait::for_some("the plan succeeds", 3 * TIMEOUT, async || {
             let plan = api.get(&path).await;
@@ -223,7 +226,7 @@ impl Workload {
         }
         self.cluster.nodes.remove(2);
         let listed = self.cluster.members("n1").await;
-        let is_new_voter = |member: &(String, String, bool)| member.1 == new && !member.2;
+        let is_new_voter = |member: &ListedEtcdMember| member.name == new && !member.is_learner;
         assert!(
             listed.len() == 3 && listed.iter().any(is_new_voter),
             "{listed:?}"
@@ -257,7 +260,8 @@ impl Workload {
         let received = self.count().await;
         for (action, _) in ACTIONS {
             let requests = received[action] - self.before[action];
-            let is_intent = |it: &&Entry| it.kind == EntryKind::Intent && it.action == action;
+            let is_intent =
+                |entry: &&Entry| entry.kind == EntryKind::Intent && entry.action == action;
             let intents = entries.iter().filter(is_intent).count();
             assert!(
                 requests <= intents,
@@ -280,7 +284,9 @@ async fn request_stop(api: &Api, member: &str) {
         let (status, response) = api.post("/maintenance", &request).await;
         assert!(!(400..500).contains(&status), "{response}");
         let open = api.items(OPEN_MAINTENANCE).await;
-        let is_open = open.iter().any(|it| it["holder"] == member);
+        let is_open = open
+            .iter()
+            .any(|maintenance| maintenance["holder"] == member);
         assert!(is_open || status != 201, "lost: {response:#}");
         is_open.then_some(())
     })

@@ -3,7 +3,8 @@
 
 use std::time::Instant;
 
-use quorate_test_support::{etcd::Version, openbao::Shape, tools};
+use quorate_test_base::tools;
+use quorate_test_support::{etcd::Version, openbao::Shape};
 
 use super::{
     machines::{Etcd, Machines, Openbao},
@@ -20,8 +21,9 @@ async fn measure(machines: impl Machines, health: &str) -> String {
     let quorate = start.elapsed().as_secs_f64();
 
     let restart = site.hooks.restart_command();
-    let lines = voters.map(|it| {
-        let (name, origin) = (it.name, it.origin);
+    let lines = voters.map(|voter| {
+        let name = voter.name;
+        let origin = voter.origin;
         format!(
             "MEMBER_NAME={name}\n{restart} || exit\n\
              until curl -s --fail --noproxy '*' '{origin}{health}'; do sleep 0.1; done\n"
@@ -31,7 +33,8 @@ async fn measure(machines: impl Machines, health: &str) -> String {
     let start = Instant::now();
     site.hooks.run(&lines.concat()).await;
     let script = start.elapsed().as_secs_f64();
-    let (backend, added) = (site.backend, (quorate - script) / 3.0);
+    let backend = site.backend;
+    let added = (quorate - script) / 3.0;
     format!("| {backend} | {quorate:.1} s | {script:.1} s | {added:.1} s |")
 }
 

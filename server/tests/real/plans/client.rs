@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 use reqwest::RequestBuilder;
 use tokio::{sync::watch, task::JoinSet};
 
@@ -33,7 +33,8 @@ impl Client {
         let acknowledged = Acknowledged::default();
         let mut task = JoinSet::new();
         let limit = watch::Sender::new(usize::MAX);
-        let (keys, receiver) = (Arc::clone(&acknowledged), limit.subscribe());
+        let keys = Arc::clone(&acknowledged);
+        let receiver = limit.subscribe();
         task.spawn(keep_writing(origins, writer, keys, receiver));
         Self {
             acknowledged,
@@ -72,14 +73,15 @@ async fn keep_writing(
     acknowledged: Acknowledged,
     mut limit: watch::Receiver<usize>,
 ) {
-    let (mut number, mut machine) = (0, 0);
+    let mut number = 0;
+    let mut machine = 0;
     loop {
         if limit.wait_for(|limit| number < *limit).await.is_err() {
             return;
         }
         let request = writer(&origins[machine], number).timeout(WRITE_TIMEOUT);
         let response = request.send().await;
-        if response.is_ok_and(|it| it.status().is_success()) {
+        if response.is_ok_and(|response| response.status().is_success()) {
             acknowledged.lock().unwrap().push(Instant::now());
             number += 1;
             tokio::time::sleep(PAUSE).await;

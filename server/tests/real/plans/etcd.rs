@@ -1,6 +1,7 @@
 //! The other goals, and plans that do not reach theirs.
 
-use quorate_test_support::{etcd::Version, wait};
+use quorate_test_base::wait;
+use quorate_test_support::etcd::Version;
 use serde_json::{Value, json};
 
 use super::{
@@ -35,7 +36,8 @@ async fn zone_is_evacuated_and_cluster_is_resized() {
 async fn defragmentation_shrinks_every_store() {
     const FILLED: u64 = 3_000_000;
     let mut site = Site::start(Etcd::new(Version::V3_6).await).await;
-    let (cluster, state) = (&site.hooks.machines.cluster, site.state().await);
+    let cluster = &site.hooks.machines.cluster;
+    let state = site.state().await;
     for _ in 0..8 {
         assert_eq!(cluster.put(&state.leader, "same", 500_000).await.0, 200);
     }
@@ -75,8 +77,11 @@ pub(super) async fn wait_for_new_member(site: &Site<Etcd>, follower: &str, spare
 
 /// What the first next step with this field offers.
 pub(super) fn offered(plan: &Value, field: &str) -> Value {
-    let mut steps = plan["next_steps"].as_array().unwrap().iter();
-    let found = steps.find(|step| step[field].is_object());
+    let found = plan["next_steps"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|step| step[field].is_object());
     found.unwrap_or_else(|| panic!("no {field}: {plan:#}"))[field].clone()
 }
 
@@ -84,16 +89,21 @@ pub(super) fn offered(plan: &Value, field: &str) -> Value {
 pub(super) async fn learners(site: &Site<Etcd>) -> Vec<String> {
     let leader = site.state().await.leader;
     let members = site.hooks.machines.cluster.members(&leader).await;
-    let learners = members.iter().filter(|(_, _, is_learner)| *is_learner);
-    let ids = learners.map(|(id, ..)| u64::from_str_radix(id, 16).unwrap());
+    let learners = members.iter().filter(|member| member.is_learner);
+    let ids = learners.map(|member| u64::from_str_radix(&member.id, 16).unwrap());
     ids.map(|id| id.to_string()).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn next_steps_of_unfinished_plans_lead_back_and_on() {
     let mut site = Site::start(Etcd::new(Version::V3_6).await).await;
-    let (spare, state) = (site.spare(), site.state().await);
-    let follower = state.voters.iter().find(|it| **it != state.leader).unwrap();
+    let spare = site.spare();
+    let state = site.state().await;
+    let follower = state
+        .voters
+        .iter()
+        .find(|voter| **voter != state.leader)
+        .unwrap();
 
     // The new machine is not ready, so the administrator cancels the plan and goes back.
     let plan = wait_for_new_member(&site, follower, &spare).await;

@@ -11,15 +11,19 @@ pub mod site;
 mod upgrades;
 
 use machines::{Dragonboat, Etcd, HashicorpRaft, Machines, Openbao, Openraft};
-use quorate_test_support::{etcd::Version, openbao::Seal, tools};
+use quorate_test_base::tools;
+use quorate_test_support::{etcd::Version, openbao::Seal};
 use serde_json::json;
 use site::{Restart, Site};
 
 impl<M: Machines> Site<M> {
     async fn replace_dead_follower(&mut self) {
         let state = self.state().await;
-        let mut voters = state.voters.into_iter();
-        let dead = voters.rfind(|name| *name != state.leader).unwrap();
+        let dead = state
+            .voters
+            .into_iter()
+            .rfind(|name| *name != state.leader)
+            .unwrap();
         self.kill(&dead).await;
         self.replace("replace a dead member", &dead).await;
     }
@@ -51,7 +55,10 @@ mod defaults {
         machines.has_join_command = false;
         let mut site = Site::start(machines).await;
         site.replace_dead_follower().await;
-        let starts = site.commands.iter().filter(|it| it.contains("etcd --name"));
+        let starts = site
+            .commands
+            .iter()
+            .filter(|command| command.contains("etcd --name"));
         assert_eq!(starts.count(), 1, "{:?}", site.commands);
         site.finish().await;
     }

@@ -1,6 +1,10 @@
 //! What others have done to a cluster before or during a plan.
 
-use quorate_test_support::{etcd::Version, openbao::Seal, wait};
+use quorate_test_base::wait;
+use quorate_test_support::{
+    etcd::Version,
+    openbao::{NodeIds, Seal},
+};
 use serde_json::json;
 
 use super::{
@@ -35,7 +39,8 @@ async fn named_etcd_learner_is_promoted_by_another_program() {
     let plan = wait_for_new_member(&site, &follower, &with).await;
     let learner = json!({ "ID": learners(&site).await.remove(0) });
     site.act(&plan).await.unwrap();
-    let (leader, cluster) = (site.state().await.leader, &site.hooks.machines.cluster);
+    let leader = site.state().await.leader;
+    let cluster = &site.hooks.machines.cluster;
     let promote = async || {
         cluster
             .call(&leader, "cluster/member/promote", learner.clone())
@@ -52,7 +57,7 @@ async fn named_etcd_learner_is_promoted_by_another_program() {
     assert!(
         members
             .iter()
-            .any(|member| member.1 == "control-4" && !member.2),
+            .any(|member| member.name == "control-4" && !member.is_learner),
         "{members:?}"
     );
     site.check_writes().await;
@@ -62,7 +67,8 @@ async fn named_etcd_learner_is_promoted_by_another_program() {
 async fn etcd_learner_of_a_failed_join_gives_way() {
     let (mut site, follower) = etcd_and_follower().await;
     site.kill(&follower).await;
-    let (broken, working) = (site.spare(), site.spare());
+    let broken = site.spare();
+    let working = site.spare();
     let plan = wait_for_new_member(&site, &follower, &broken).await;
     let cancel = format!("/plans/{}/cancel", plan["id"].as_str().unwrap());
     let mut again = offered(&site.post(&cancel, &json!({}), 200).await, "plan");
@@ -83,7 +89,7 @@ async fn etcd_learner_of_a_failed_join_gives_way() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dead_vault_voter_needs_no_second_replacement() {
-    let mut site = start("vault", Seal::Shamir, false).await;
+    let mut site = start("vault", Seal::Shamir, NodeIds::Fixed).await;
     site.kill("n3").await;
     site.scale_up(&["n4"]).await;
     let view = site.get("/clusters/real").await;
@@ -102,7 +108,7 @@ async fn dead_vault_voter_needs_no_second_replacement() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn openbao_node_that_initializes_itself_is_named() {
-    let mut site = start("bao", Seal::Static, false).await;
+    let mut site = start("bao", Seal::Static, NodeIds::Fixed).await;
     site.kill("n3").await;
     let node = site.hooks.machines.cluster.node_mut("n3");
     node.delete_data();

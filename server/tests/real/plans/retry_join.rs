@@ -1,9 +1,7 @@
 //! OpenBao and Vault as their guides install them: an empty node joins by itself, and autopilot promotes it.
 
-use quorate_test_support::{
-    openbao::{Seal, Shape},
-    tools,
-};
+use quorate_test_base::tools;
+use quorate_test_support::openbao::{NodeIds, Seal, Shape};
 use serde_json::{Value, json};
 
 use super::{
@@ -11,10 +9,10 @@ use super::{
     site::{Site, current},
 };
 
-pub(super) async fn start(command: &'static str, seal: Seal, random_ids: bool) -> Site<Openbao> {
+pub(super) async fn start(command: &'static str, seal: Seal, node_ids: NodeIds) -> Site<Openbao> {
     let shape = Shape {
         seal,
-        random_ids,
+        node_ids,
         ..Shape::default()
     };
     Site::start(Openbao::with_shape(command, tools::path(command), shape).await).await
@@ -113,8 +111,8 @@ impl Site<Openbao> {
     }
 }
 
-async fn replace_grow_and_shrink(seal: Seal, random_ids: bool) {
-    let mut site = start("bao", seal, random_ids).await;
+async fn replace_grow_and_shrink(seal: Seal, node_ids: NodeIds) {
+    let mut site = start("bao", seal, node_ids).await;
     site.replace_emptied_node().await;
 
     let goal = json!({ "goal": "resize", "voters": 5, "with": [site.spare(), site.spare()] });
@@ -140,27 +138,27 @@ async fn replace_grow_and_shrink(seal: Seal, random_ids: bool) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn plans_succeed_with_shamir_and_fixed_ids() {
-    replace_grow_and_shrink(Seal::Shamir, false).await;
+    replace_grow_and_shrink(Seal::Shamir, NodeIds::Fixed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn plans_succeed_with_shamir_and_random_ids() {
-    replace_grow_and_shrink(Seal::Shamir, true).await;
+    replace_grow_and_shrink(Seal::Shamir, NodeIds::Random).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn plans_succeed_with_auto_unseal_and_fixed_ids() {
-    replace_grow_and_shrink(Seal::Static, false).await;
+    replace_grow_and_shrink(Seal::Static, NodeIds::Fixed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn plans_succeed_with_auto_unseal_and_random_ids() {
-    replace_grow_and_shrink(Seal::Static, true).await;
+    replace_grow_and_shrink(Seal::Static, NodeIds::Random).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn emptied_vault_node_is_replaced() {
-    let mut site = start("vault", Seal::Shamir, true).await;
+    let mut site = start("vault", Seal::Shamir, NodeIds::Random).await;
     site.replace_emptied_node().await;
     site.finish().await;
 }
@@ -180,7 +178,7 @@ async fn member_is_replaced_without_retry_join() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn planned_members_may_join_at_once() {
-    let mut site = start("bao", Seal::Static, false).await;
+    let mut site = start("bao", Seal::Static, NodeIds::Fixed).await;
     let goal = json!({ "goal": "resize", "voters": 5, "with": [site.spare(), site.spare()] });
     let plan = site.submit(goal).await;
     site.scale_up(&["n5", "n4"]).await;
@@ -214,7 +212,7 @@ async fn old_machines_leave_after_newer_ones_have_joined() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn addition_distinguishes_empty_node_from_old_data() {
-    let mut site = start("bao", Seal::Shamir, false).await;
+    let mut site = start("bao", Seal::Shamir, NodeIds::Fixed).await;
     site.kill("n3").await;
     let options = ["--reason", "new disk", "--yes", "--wait"];
     let (code, output) = site
@@ -237,7 +235,7 @@ async fn addition_distinguishes_empty_node_from_old_data() {
     let unseal = async {
         let read = || site.get("/changes");
         let asks = |changes: &Value| changes.to_string().contains("Unseal it now");
-        quorate_test_support::wait::for_value("it asks for the keys", 60, read, asks).await;
+        quorate_test_base::wait::for_value("it asks for the keys", 60, read, asks).await;
         site.hooks.machines.cluster.unseal("n3").await;
     };
     let ((code, output), ()) = tokio::join!(site.program.ctl(&add), unseal);
@@ -249,7 +247,7 @@ async fn addition_distinguishes_empty_node_from_old_data() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sealed_member_with_data_is_replaced_on_its_machine() {
     for command in ["bao", "vault"] {
-        let mut site = start(command, Seal::Shamir, false).await;
+        let mut site = start(command, Seal::Shamir, NodeIds::Fixed).await;
         site.kill("n3").await;
         site.hooks.machines.cluster.start_spare("n3").await;
         let plan = site.replace_until_data_is_found().await;

@@ -8,8 +8,8 @@ use std::{
 };
 
 use axum::{Json, Router};
+use quorate_test_base::wait;
 use quorate_test_console::{console, program::Program};
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
@@ -68,10 +68,12 @@ async fn receiver(notified: Notified) -> String {
 
 fn configuration(setup: &Setup, receiver: &str) -> String {
     let voters = &setup.machines[..3];
-    let seeds: Vec<&str> = voters.iter().map(|it| it.origin.as_str()).collect();
-    let zone = |(at, it): (usize, &Machine)| format!("{:?} = \"zone-{at}\"", it.name);
+    let seeds: Vec<&str> = voters.iter().map(|voter| voter.origin.as_str()).collect();
+    let zone = |(at, machine): (usize, &Machine)| format!("{:?} = \"zone-{at}\"", machine.name);
     let zones: Vec<String> = voters.iter().enumerate().map(zone).collect();
-    let (kind, zones, data_dir) = (setup.kind, zones.join(", "), &setup.data_dir);
+    let kind = setup.kind;
+    let zones = zones.join(", ");
+    let data_dir = &setup.data_dir;
     let token = setup.token.as_ref().map(|_| "token_file = \"DIR/token\"");
     let join = setup.join.map(|join| format!("join = {join:?}"));
     let recover = setup
@@ -80,7 +82,8 @@ fn configuration(setup: &Setup, receiver: &str) -> String {
         .map(|command| format!("recover = {command:?}"))
         .unwrap_or_default();
     let options = &setup.options;
-    let (token, join) = (token.unwrap_or_default(), join.unwrap_or_default());
+    let token = token.unwrap_or_default();
+    let join = join.unwrap_or_default();
     format!(
         r#"
 [[notify]]
@@ -132,7 +135,11 @@ impl<M: Machines> Site<M> {
         let configuration = configuration(&setup, &receiver(Arc::clone(&notified)).await) + tables;
         let token = setup.token.as_deref().unwrap_or_default();
         let program = Program::start(&configuration, &[("token", token)]).await;
-        let origins = setup.machines.iter().map(|it| it.origin.clone()).collect();
+        let origins = setup
+            .machines
+            .iter()
+            .map(|machine| machine.origin.clone())
+            .collect();
         let site = Self {
             client: Client::start(origins, machines.writer()),
             hooks: Hooks::start(machines).await,
@@ -163,8 +170,11 @@ impl<M: Machines> Site<M> {
 
     pub async fn wait_until_in_sync(&self, name: &str) {
         let is_in_sync = |view: &Value| {
-            let mut members = view["members"].as_array().unwrap().iter();
-            members.any(|member| member["name"] == name && member["state"] == "in_step")
+            view["members"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .any(|member| member["name"] == name && member["state"] == "in_step")
         };
         self.program
             .wait_for_view("real", "it is in sync", is_in_sync)
@@ -185,14 +195,17 @@ impl<M: Machines> Site<M> {
         // The hosts of a program with many groups are not among the members, and their ID is their name.
         let own = self.hooks.machines.member_on(name);
         let found = members.find(|member| member["name"] == own || member["id"] == own);
-        let id = found.map_or(name, |it| it["id"].as_str().unwrap());
+        let id = found.map_or(name, |member| member["id"].as_str().unwrap());
         self.hooks.machines.kill(name);
         self.dead = Some(id.to_owned());
         wait::for_some("the notification of the dead member", 90, async || {
             // Without a reader, the next poll could be 15 s away.
             self.get("/clusters/real").await;
             let notified = self.notified.lock().unwrap();
-            notified.iter().any(|it| it["member"] == id).then_some(())
+            notified
+                .iter()
+                .any(|issue| issue["member"] == id)
+                .then_some(())
         })
         .await;
     }
@@ -234,7 +247,7 @@ impl<M: Machines> Site<M> {
         let path = format!("/plans/{}", plan["id"].as_str().unwrap());
         let has_moved = |now: &Value| progress(now) != progress(plan);
         let read = || self.get(&path);
-        quorate_test_support::wait::for_value("the next step", STEP_SECONDS, read, has_moved).await
+        quorate_test_base::wait::for_value("the next step", STEP_SECONDS, read, has_moved).await
     }
 
     /// Carries out the manual steps until the plan no longer runs.
@@ -312,7 +325,9 @@ impl<M: Machines> Site<M> {
     pub async fn restart(&mut self, restart: Restart, version: Option<&str>) -> Value {
         let mut voters = self.state().await.voters;
         self.hooks.stopped.clear();
-        let title = version.map_or("restart".to_owned(), |it| format!("upgrade to {it}"));
+        let title = version.map_or("restart".to_owned(), |version| {
+            format!("upgrade to {version}")
+        });
         let plan = match restart {
             Restart::Commands => {
                 let goal = json!({ "goal": "restart", "version": version });
@@ -328,7 +343,8 @@ impl<M: Machines> Site<M> {
     }
 
     async fn restart_with_exec(&mut self, title: &str, version: Option<&str>) -> Value {
-        let (start, command) = (Instant::now(), self.hooks.restart_command());
+        let start = Instant::now();
+        let command = self.hooks.restart_command();
         let mut arguments = vec![
             "restart",
             "real",
@@ -338,7 +354,11 @@ impl<M: Machines> Site<M> {
             command.as_str(),
         ];
         arguments.extend(["--reason", "patch night", "--yes", "--wait"]);
-        arguments.extend(version.into_iter().flat_map(|it| ["--version", it]));
+        arguments.extend(
+            version
+                .into_iter()
+                .flat_map(|version| ["--version", version]),
+        );
         let (code, output) = self.hooks.serve(self.program.ctl(&arguments)).await;
         assert_eq!(code, 0, "{output}");
         let plan = self.get("/plans").await["items"][0].clone();
@@ -368,16 +388,22 @@ impl<M: Machines> Site<M> {
 
     fn check_notifications(&self) {
         let notified = self.notified.lock().unwrap();
-        let is_of_dead =
-            |issue: &Value| self.dead.as_ref().is_some_and(|it| issue["member"] == *it);
+        let is_of_dead = |issue: &Value| {
+            self.dead
+                .as_ref()
+                .is_some_and(|dead| issue["member"] == *dead)
+        };
         let is_new = |issue: &Value| issue["since"].as_str() >= self.first_plan.as_deref();
-        let caused = notified.iter().filter(|it| is_new(it) && !is_of_dead(it));
+        let caused = notified
+            .iter()
+            .filter(|issue| is_new(issue) && !is_of_dead(issue));
         let caused: Vec<&Value> = caused.collect();
         assert!(caused.is_empty(), "a plan has notified: {caused:#?}");
     }
 
     pub async fn check_writes(&self) {
-        let (count, leader) = (self.client.count(), self.state().await.leader);
+        let count = self.client.count();
+        let leader = self.state().await.leader;
         let lost = self.hooks.machines.lost_writes(&leader, count).await;
         eprintln!("{}: {lost} of {count} writes lost", self.backend);
         assert_eq!(lost, 0);

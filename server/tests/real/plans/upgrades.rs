@@ -7,8 +7,9 @@ use std::{
     time::Duration,
 };
 
+use quorate_test_base::tools;
 use quorate_test_console::console;
-use quorate_test_support::{etcd::Version, openbao::Seal, tools};
+use quorate_test_support::{etcd::Version, openbao::Seal};
 use serde_json::{Value, json};
 
 use super::{
@@ -20,7 +21,9 @@ use super::{
 fn version_of(program: &Path) -> String {
     let output = Command::new(program).arg("--version").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
-    let mut words = text.split_whitespace().map(|it| it.trim_start_matches('v'));
+    let mut words = text
+        .split_whitespace()
+        .map(|word| word.trim_start_matches('v'));
     let is_version = |word: &&str| word.starts_with(|c: char| c.is_ascii_digit());
     words.find(is_version).expect(&text).to_owned()
 }
@@ -97,7 +100,7 @@ async fn record_leader_versions(origins: Vec<String>, versions: Arc<Mutex<Vec<St
     let http = console::client();
     for origin in origins.iter().cycle() {
         let response = http.get(format!("{origin}/v1/sys/health")).send().await;
-        if let Some(active) = response.ok().filter(|it| it.status() == 200) {
+        if let Some(active) = response.ok().filter(|response| response.status() == 200) {
             let health: Value = active.json().await.unwrap_or_default();
             let mut versions = versions.lock().unwrap();
             versions.extend(health["version"].as_str().map(str::to_owned));
@@ -109,7 +112,8 @@ async fn record_leader_versions(origins: Vec<String>, versions: Arc<Mutex<Vec<St
 
 #[tokio::test(flavor = "multi_thread")]
 async fn openbao_upgrade_never_returns_to_an_older_leader() {
-    let (old, new) = (tools::path("bao-2.6"), tools::path("bao"));
+    let old = tools::path("bao-2.6");
+    let new = tools::path("bao");
     let expected = [version_of(&old), version_of(&new)];
     let machines = Openbao::new("bao", old, Seal::Shamir).await;
     let voters = machines.cluster.nodes[..3].iter();
@@ -129,7 +133,8 @@ async fn openbao_upgrade_never_returns_to_an_older_leader() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn crash_before_its_turn_is_no_upgrade() {
-    let (old, new) = (tools::path("bao-2.6"), tools::path("bao"));
+    let old = tools::path("bao-2.6");
+    let new = tools::path("bao");
     let version = version_of(&new);
     let mut site = Site::start(Openbao::new("bao", old, Seal::Shamir).await).await;
     let state = site.state().await;

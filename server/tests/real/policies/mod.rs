@@ -10,7 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_test_support::{etcd::Shape as EtcdShape, openbao::Shape as OpenbaoShape, tools, wait};
+use quorate_test_base::{tools, wait};
+use quorate_test_support::{etcd::Shape as EtcdShape, openbao::Shape as OpenbaoShape};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -47,13 +48,16 @@ async fn site_with_learner<M: Machines>(machines: M) -> Site<M> {
 }
 
 fn member_named<'a>(view: &'a Value, name: &str) -> &'a Value {
-    let mut members = view["members"].as_array().unwrap().iter();
-    let found = members.find(|it| it["name"] == name);
+    let found = view["members"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|member| member["name"] == name);
     found.unwrap_or_else(|| panic!("no member {name}: {view:#}"))
 }
 
 fn contains(names: &[String], name: &str) -> bool {
-    names.iter().any(|it| it == name)
+    names.iter().any(|other| other == name)
 }
 
 impl<M: Machines> Site<M> {
@@ -62,8 +66,14 @@ impl<M: Machines> Site<M> {
     }
 
     fn origin_of(&self, name: &str) -> String {
-        let mut machines = self.hooks.machines.setup().machines.into_iter();
-        machines.find(|it| it.name == name).unwrap().origin
+        self.hooks
+            .machines
+            .setup()
+            .machines
+            .into_iter()
+            .find(|machine| machine.name == name)
+            .unwrap()
+            .origin
     }
 
     /// The leader and the sorted voters, as the cluster itself reports them.
@@ -76,7 +86,7 @@ impl<M: Machines> Site<M> {
     /// Never the first machine, which the client writes to.
     async fn last_follower(&self) -> String {
         let (leader, voters) = self.leader_and_voters().await;
-        voters.into_iter().rfind(|it| *it != leader).unwrap()
+        voters.into_iter().rfind(|voter| *voter != leader).unwrap()
     }
 
     /// Carries out a change as an administrator. It may be refused at first, while a new member catches up.
@@ -91,10 +101,10 @@ impl<M: Machines> Site<M> {
             body["revision"] = self.get(&view).await["revision"].clone();
             self.try_post("/clusters/real/changes", &body).await
         };
-        let is_accepted = |it: &(u16, Value)| it.0 == 202;
+        let is_accepted = |response: &(u16, Value)| response.0 == 202;
         let (_, change) = wait::for_value("the change starts", 60, submit, is_accepted).await;
         let path = format!("/changes/{}", change["id"].as_str().unwrap());
-        let has_succeeded = |it: &Value| it["state"] == "succeeded";
+        let has_succeeded = |change: &Value| change["state"] == "succeeded";
         wait::for_value("the change succeeds", 90, || self.get(&path), has_succeeded).await;
     }
 
@@ -133,7 +143,7 @@ impl<M: Machines> Site<M> {
 
     async fn wait_for_policy(&self, state: &str) {
         let read = || self.get("/clusters/real/policy");
-        wait::for_value(state, TIMEOUT_SECONDS, read, |it| it["state"] == state).await;
+        wait::for_value(state, TIMEOUT_SECONDS, read, |plan| plan["state"] == state).await;
     }
 
     /// Waits for a leader and voters that meet the condition. Asks Quorate only to explain a timeout.
@@ -156,7 +166,8 @@ impl<M: Machines> Site<M> {
 
     /// Checks that the leader and the voters stay the same, and that writes go on.
     async fn assert_roles_stay(&self, duration: Duration) {
-        let (start, roles) = (Instant::now(), self.leader_and_voters().await);
+        let start = Instant::now();
+        let roles = self.leader_and_voters().await;
         while start.elapsed() < duration {
             sleep(POLL_PAUSE).await;
             assert_eq!(self.leader_and_voters().await, roles);
@@ -187,7 +198,8 @@ impl<M: Machines> Site<M> {
                 .unwrap()
                 .clone()
         };
-        let have_succeeded = |plans: &Vec<Value>| plans.iter().all(|it| it["state"] == "succeeded");
+        let have_succeeded =
+            |plans: &Vec<Value>| plans.iter().all(|plan| plan["state"] == "succeeded");
         let plans = wait::for_value("all plans succeed", 120, read, have_succeeded).await;
         let purposes = plans.iter().map(|plan| {
             assert_eq!(plan["goal"], "reshape", "{plan:#}");
@@ -206,7 +218,8 @@ async fn check_names_conflict_with_autopilot() {
         "dead_server_last_contact_threshold": "1m",
         "min_quorum": 3,
     });
-    let (cluster, leader) = (&site.hooks.machines.cluster, site.state().await.leader);
+    let cluster = &site.hooks.machines.cluster;
+    let leader = site.state().await.leader;
     let path = "sys/storage/raft/autopilot/configuration";
     let (status, text) = cluster.put(&leader, path, clean_up).await;
     assert_eq!(status, 204, "{text}");

@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use quorate_test_support::{openbao::Seal, tools};
+use quorate_test_base::tools;
+use quorate_test_support::openbao::Seal;
 use serde_json::json;
 
 use super::{REPLACE_AFTER, contains, etcd_with_learner, site_with_learner};
@@ -65,7 +66,9 @@ async fn replace_voter(mut site: Site<impl Machines>, victim: Victim, allowed_se
     assert_eq!(site.policy_purposes().await, ["replace"]);
 
     // From here on, each write needs the new voter.
-    let second = voters.iter().find(|it| **it != leader && **it != learner);
+    let second = voters
+        .iter()
+        .find(|voter| **voter != leader && **voter != learner);
     site.hooks.machines.kill(second.unwrap());
     site.wait_for_more_writes().await;
     site.check_writes().await;
@@ -95,7 +98,8 @@ async fn dragonboat() -> Site<Dragonboat> {
     site.hooks.machines.start(&spare.name).await;
     let groups = site.get("/clusters/real/groups").await;
     for row in groups["items"].as_array().unwrap() {
-        let (address, group) = (&spare.address, &row["group"]);
+        let address = &spare.address;
+        let group = &row["group"];
         let add = json!({ "action": "add_learner", "address": address, "group": group });
         site.change_manually(&add).await;
     }

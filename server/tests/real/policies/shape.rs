@@ -5,8 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::act;
-use quorate_test_support::{dns::Dns, etcd::Version, wait};
+use quorate_test_support::{dns::Dns, etcd::Version};
 use serde_json::{Value, json};
 
 use super::{TIMEOUT_SECONDS, contains, fast_openbao, site_with_learner};
@@ -30,7 +31,7 @@ impl ListsMembers for HashicorpRaft {
         let status = self.nodes.raft_status(leader).await;
         let servers = status["servers"].as_array().unwrap().iter();
         servers
-            .map(|it| it["ID"].as_str().unwrap().to_owned())
+            .map(|server| server["ID"].as_str().unwrap().to_owned())
             .collect()
     }
 }
@@ -51,13 +52,13 @@ async fn wait_for_members(site: &Site<impl ListsMembers>, wanted: &[String]) {
         (names, site.get("/clusters/real/policy").await)
     };
     let what = format!("the members {wanted:?}");
-    let are_wanted = |it: &(Vec<String>, Value)| it.0 == wanted;
+    let are_wanted = |state: &(Vec<String>, Value)| state.0 == wanted;
     wait::for_value(&what, TIMEOUT_SECONDS, read, are_wanted).await;
 }
 
 fn names(machines: &impl Machines) -> Vec<String> {
     let machines = machines.setup().machines;
-    machines.into_iter().map(|it| it.name).collect()
+    machines.into_iter().map(|machine| machine.name).collect()
 }
 
 async fn eight_hashicorp_raft_machines() -> HashicorpRaft {
@@ -80,7 +81,7 @@ async fn lose_and_regain_zone(machines: impl Machines) {
     let names = names(&machines);
     let zones: BTreeMap<String, &str> = names.iter().cloned().zip(zones).collect();
     let is_spread = |voters: &[String]| {
-        let count = |zone: &str| voters.iter().filter(|it| zones[*it] == zone).count();
+        let count = |zone: &str| voters.iter().filter(|voter| zones[*voter] == zone).count();
         let mut counts = ["west", "east", "north"].map(count);
         counts.sort_unstable();
         counts == [1, 2, 2]
@@ -98,16 +99,17 @@ async fn lose_and_regain_zone(machines: impl Machines) {
     site.wait_for_policy("satisfied").await;
     assert!(is_spread(&site.state().await.voters));
 
-    let lost: Vec<&String> = names.iter().filter(|it| zones[*it] == "west").collect();
+    let lost: Vec<&String> = names.iter().filter(|name| zones[*name] == "west").collect();
     for name in &lost {
         site.hooks.machines.kill(name);
     }
     let start = Instant::now();
     site.wait_for_roles("five live voters", |_, voters| {
-        voters.len() == 5 && voters.iter().all(|it| !lost.contains(&it))
+        voters.len() == 5 && voters.iter().all(|voter| !lost.contains(&voter))
     })
     .await;
-    let (backend, seconds) = (site.backend, start.elapsed().as_secs_f64());
+    let backend = site.backend;
+    let seconds = start.elapsed().as_secs_f64();
     eprintln!("{backend}, zone lost: five live voters after {seconds:.1} s");
     assert_eq!(site.policy_purposes().await, ["replace"]);
     site.wait_for_more_writes().await;
@@ -123,7 +125,7 @@ async fn lose_and_regain_zone(machines: impl Machines) {
     assert_eq!(site.policy_purposes().await, ["balance", "replace"]);
     let survives = |view: &Value| {
         let zones = view["zones"].as_array().unwrap();
-        zones.len() == 3 && zones.iter().all(|it| it["survives_loss"] == true)
+        zones.len() == 3 && zones.iter().all(|zone| zone["survives_loss"] == true)
     };
     site.program
         .wait_for_view("real", "any zone may fail", survives)
@@ -168,7 +170,7 @@ async fn join_from_dns(machines: impl ListsMembers) {
         site.hooks.machines.start(name).await;
     }
     let resolver = json!(dns.address.to_string());
-    site.edit_configuration(|it| it["server"]["resolver"] = resolver)
+    site.edit_configuration(|configuration| configuration["server"]["resolver"] = resolver)
         .await;
     let policy = json!({ "voters": 3, "join_discovered": true });
     let keys = json!({ "seeds": [SEED], "join_allowed": allowed, "policy": policy });
@@ -184,7 +186,10 @@ async fn join_from_dns(machines: impl ListsMembers) {
         site.backend
     );
     let purposes = site.policy_purposes().await;
-    assert!(purposes.iter().all(|it| it == "join"), "{purposes:?}");
+    assert!(
+        purposes.iter().all(|purpose| purpose == "join"),
+        "{purposes:?}"
+    );
     site.assert_roles_stay(Duration::from_secs(20)).await;
     assert_eq!(site.leader_and_voters().await.1, names[..3]);
 
@@ -217,7 +222,8 @@ async fn only_allowed_openbao_nodes_join_from_dns() {
 #[tokio::test(flavor = "multi_thread")]
 async fn discovered_openbao_nodes_may_join_by_themselves() {
     let machines = fast_openbao().await;
-    let (names, records) = (names(&machines), records(&machines));
+    let names = names(&machines);
+    let records = records(&machines);
     let allowed: Vec<String> = records
         .iter()
         .map(|(port, _)| format!("http://localhost:{port}"))
@@ -275,10 +281,10 @@ async fn dead_openbao_learner_is_removed() {
 async fn move_leader(machines: impl Machines, count: usize) {
     let mut site = Site::start(machines).await;
     let (leader, voters) = site.leader_and_voters().await;
-    let followers = voters.iter().filter(|it| **it != leader);
+    let followers = voters.iter().filter(|voter| **voter != leader);
     let near: Vec<String> = followers.take(count).cloned().collect();
     let zone = |name: &str| if contains(&near, name) { "near" } else { "far" };
-    let zones: BTreeMap<&String, &str> = voters.iter().map(|it| (it, zone(it))).collect();
+    let zones: BTreeMap<&String, &str> = voters.iter().map(|voter| (voter, zone(voter))).collect();
     let policy = json!({ "leader_zones": ["near"] });
     site.enable_policy(json!({ "zones": zones, "policy": policy }))
         .await;

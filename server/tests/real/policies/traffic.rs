@@ -60,7 +60,7 @@ async fn wait_for_rate(
 /// Quorate polls most often while a person views the cluster. Its own requests must not count.
 async fn assert_idle_while_viewed(site: &Site<impl Machines>, name: &str) {
     site.keep_viewing(Duration::from_secs(20), |_| {}).await;
-    wait_for_rate(site, name, "requests_per_second", |it| it == 0.0).await;
+    wait_for_rate(site, name, "requests_per_second", |rate| rate == 0.0).await;
 }
 
 /// `read` builds a read for an origin. The fourth machine is a learner.
@@ -68,12 +68,15 @@ async fn compare_busy_and_idle(
     site: &mut Site<impl Machines>,
     read: impl Fn(&str) -> RequestBuilder,
 ) {
-    site.edit_configuration(|it| it["clusters"][0]["details_interval"] = json!(DETAILS_INTERVAL))
-        .await;
-    let (busy, idle) = (site.last_follower().await, site.machine_at(3).name);
+    site.edit_configuration(|configuration| {
+        configuration["clusters"][0]["details_interval"] = json!(DETAILS_INTERVAL)
+    })
+    .await;
+    let busy = site.last_follower().await;
+    let idle = site.machine_at(3).name;
     let _load = read_load(read(&site.origin_of(&busy))).await;
     assert_idle_while_viewed(&*site, &idle).await;
-    let rate = wait_for_rate(&*site, &busy, "requests_per_second", |it| it > 0.0).await;
+    let rate = wait_for_rate(&*site, &busy, "requests_per_second", |rate| rate > 0.0).await;
     eprintln!(
         "{}: {rate:.0} requests per second at the busy voter",
         site.backend
@@ -114,7 +117,8 @@ async fn read_from_openbao(site: &Site<Openbao>, name: &str) -> JoinSet<()> {
 }
 
 async fn print_write_latency(site: &Site<Openbao>, title: &str) {
-    let (cluster, leader) = (&site.hooks.machines.cluster, site.state().await.leader);
+    let cluster = &site.hooks.machines.cluster;
+    let leader = site.state().await.leader;
     let mut times = Vec::new();
     for _ in 0..LATENCY_SAMPLES {
         let start = Instant::now();
@@ -144,7 +148,8 @@ async fn busy_openbao_voter_swaps_its_role_once() {
     let keys = json!({ "zones": {}, "details_interval": DETAILS_INTERVAL, "policy": policy });
     site.enable_policy(keys).await;
     site.wait_for_policy("satisfied").await;
-    let (busy, learner) = (site.last_follower().await, site.machine_at(3).name);
+    let busy = site.last_follower().await;
+    let learner = site.machine_at(3).name;
     assert_idle_while_viewed(&site, &busy).await;
     print_write_latency(&site, "without read load").await;
 
@@ -152,7 +157,7 @@ async fn busy_openbao_voter_swaps_its_role_once() {
     site.wait_for_policy("paused").await;
     let load = read_from_openbao(&site, &busy).await;
     print_write_latency(&site, "with read load on a voter").await;
-    let rate = wait_for_rate(&site, &busy, "reads_per_second", |it| it >= 20.0).await;
+    let rate = wait_for_rate(&site, &busy, "reads_per_second", |rate| rate >= 20.0).await;
     assert_eq!(site.get("/plans").await["items"], json!([]));
 
     switch_policy(&site, "resume").await;
@@ -171,7 +176,7 @@ async fn busy_openbao_voter_swaps_its_role_once() {
     let _load = read_from_openbao(&site, &learner).await;
     site.assert_roles_stay(Duration::from_secs(45)).await;
     // Without load on the new voter, the roles would have stayed for no reason.
-    wait_for_rate(&site, &learner, "reads_per_second", |it| it >= 20.0).await;
+    wait_for_rate(&site, &learner, "reads_per_second", |rate| rate >= 20.0).await;
     assert_eq!(site.policy_purposes().await, ["unload"]);
     site.check_writes().await;
 }

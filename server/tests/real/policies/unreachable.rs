@@ -27,8 +27,13 @@ async fn keeps_vote<M: Machines>(mut site: Site<M>, voter: &str, cut: impl Async
     // A member that does not respond may have no name.
     let id = member_named(&view, voter)["id"].clone();
     let field = |view: &Value, key: &str| {
-        let mut members = view["members"].as_array().unwrap().iter();
-        members.find(|it| it["id"] == id).unwrap()[key].clone()
+        view["members"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|member| member["id"] == id)
+            .unwrap()[key]
+            .clone()
     };
 
     cut(&mut site.hooks.machines).await;
@@ -53,8 +58,8 @@ async fn unreachable_etcd_voter_keeps_its_vote() {
     cluster.restart(&voter);
     cluster.node_mut(&voter).client.clone_from(&origin);
     cluster
-        .until("it advertises the relay", 60, async |it| {
-            let (_, members) = it.call(&voter, "cluster/member/list", json!({})).await;
+        .until("it advertises the relay", 60, async |cluster| {
+            let (_, members) = cluster.call(&voter, "cluster/member/list", json!({})).await;
             members.to_string().contains(&origin)
         })
         .await;
@@ -73,8 +78,8 @@ async fn unreachable_openbao_voter_keeps_its_vote() {
     machines.start(voter).await;
     let cluster = &machines.cluster;
     cluster
-        .until("it advertises the relay", 60, async |it| {
-            let (_, nodes) = it.get(&leader, "sys/ha-status").await;
+        .until("it advertises the relay", 60, async |cluster| {
+            let (_, nodes) = cluster.get(&leader, "sys/ha-status").await;
             nodes.to_string().contains(&origin)
         })
         .await;

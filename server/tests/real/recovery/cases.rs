@@ -11,7 +11,7 @@ impl<M: Machines> Administrator<M> {
     /// Kills all voters except a follower, which has all writes. Returns that follower.
     pub async fn lose_majority(&mut self) -> String {
         let state = self.site.state().await;
-        let survivor = state.voters.iter().rfind(|it| **it != state.leader);
+        let survivor = state.voters.iter().rfind(|voter| **voter != state.leader);
         let survivor = survivor.unwrap().clone();
         self.lose_all_but(&survivor).await;
         survivor
@@ -32,12 +32,13 @@ impl<M: Machines> Administrator<M> {
         let survivor = self.machines().member_on(survivor);
         let is_alone = |options: &Value| {
             let sources = options["sources"].as_array().unwrap().iter();
-            let mut others = sources
-                .filter(|it| it["at"].is_null() && it["name"] != survivor && it["id"] != survivor);
-            others.all(|it| it["is_available"] == false)
+            let mut others = sources.filter(|source| {
+                source["at"].is_null() && source["name"] != survivor && source["id"] != survivor
+            });
+            others.all(|source| source["is_available"] == false)
         };
         let options = || self.site.get("/clusters/real/recovery");
-        quorate_test_support::wait::for_value("only one responds", 60, options, is_alone).await;
+        quorate_test_base::wait::for_value("only one responds", 60, options, is_alone).await;
     }
 
     /// Stores a snapshot, and writes more keys. Returns the ID of the snapshot.
@@ -51,7 +52,7 @@ impl<M: Machines> Administrator<M> {
     /// Kills all machines, deletes their data, and waits until Quorate has noticed it.
     pub async fn lose_all_machines(&mut self) {
         self.destroy_machines();
-        let is_silent = |it: &Value| it["verdict"] == "unknown";
+        let is_silent = |view: &Value| view["verdict"] == "unknown";
         let program = &self.site.program;
         program.wait_for_view("real", "silence", is_silent).await;
     }
@@ -68,7 +69,7 @@ impl<M: Machines> Administrator<M> {
 
     /// Waits until Quorate reports that the cluster has no quorum, or that no voter responds.
     pub async fn wait_for_loss(&self) -> Value {
-        let is_lost = |it: &Value| it["verdict"] == "no_quorum" || it["verdict"] == "unknown";
+        let is_lost = |view: &Value| view["verdict"] == "no_quorum" || view["verdict"] == "unknown";
         let program = &self.site.program;
         program.wait_for_view("real", "the loss", is_lost).await
     }
@@ -107,17 +108,21 @@ impl<M: Machines> Administrator<M> {
         assert!(last["change"].is_string(), "{last:#}");
         assert_eq!(snapshots["items"][0]["change"], last["change"]);
         let is_calm = |view: &Value| {
-            let mut issues = view["issues"].as_array().unwrap().iter();
-            issues.all(|it| it["severity"] != "critical")
+            view["issues"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .all(|issue| issue["severity"] != "critical")
         };
         let view = || self.site.get("/clusters/real");
-        quorate_test_support::wait::for_value("no critical issue", 30, view, is_calm).await;
+        quorate_test_base::wait::for_value("no critical issue", 30, view, is_calm).await;
         self.write().await;
     }
 
     /// The keys before the accident are there. After a recovery from a snapshot, the later ones are gone.
     pub async fn check_data(&self) {
-        let (leader, machines) = (self.site.state().await.leader, &self.site.hooks.machines);
+        let leader = self.site.state().await.leader;
+        let machines = &self.site.hooks.machines;
         assert!(self.kept > 0);
         assert_eq!(machines.lost_writes(&leader, self.kept).await, 0);
         if self.goes_back {
@@ -170,7 +175,7 @@ impl<M: Machines> Administrator<M> {
         }
         for group in self.groups().await {
             let mut arguments = vec!["add-learner", "real", address.as_str(), "--yes"];
-            arguments.extend(group.iter().flat_map(|it| ["--group", it.as_str()]));
+            arguments.extend(group.iter().flat_map(|group| ["--group", group.as_str()]));
             self.ctl(&arguments).await;
         }
         self.site.wait_until_healthy().await;
@@ -184,7 +189,7 @@ impl<M: Machines> Administrator<M> {
         }
         let page = self.site.get("/clusters/real/groups").await;
         let rows = page["items"].as_array().unwrap().iter();
-        rows.map(|it| it["group"].as_str().map(str::to_owned))
+        rows.map(|row| row["group"].as_str().map(str::to_owned))
             .collect()
     }
 }

@@ -5,10 +5,8 @@ mod documented;
 mod rebuild;
 mod survivor;
 
-use quorate_test_support::{
-    etcd::{Cluster, Shape, Version},
-    wait,
-};
+use quorate_test_base::wait;
+use quorate_test_support::etcd::{Cluster, Shape, Version};
 use serde_json::json;
 
 use super::{

@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_test_base::wait;
 use quorate_test_console::object_storage::new_identity;
-use quorate_test_support::wait;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -72,7 +72,8 @@ impl<M: Machines> Administrator<M> {
     /// Starts Quorate and writes some keys. From then on, the client writes only in [`Self::write`].
     pub async fn start(machines: M, backups: Backups) -> Self {
         let folder = tempfile::tempdir().unwrap();
-        let (storage, identity) = (folder.path().join("backups"), folder.path().join("age"));
+        let storage = folder.path().join("backups");
+        let identity = folder.path().join("age");
         fs::create_dir(&storage).unwrap();
         let recipient = (backups == Backups::Encrypted).then(|| new_identity(&identity));
         let recipients: Vec<String> = recipient.into_iter().collect();
@@ -84,7 +85,8 @@ impl<M: Machines> Administrator<M> {
         );
         let mut site = Site::start_with(machines, &tables).await;
         site.hooks.expects_leader = false;
-        let (environment, identity) = (&mut site.hooks.environment, identity.display());
+        let environment = &mut site.hooks.environment;
+        let identity = identity.display();
         environment.insert("AGE_IDENTITY_FILE", identity.to_string());
         environment.insert("QUORATE_URL", site.program.address.clone());
         environment.insert("QUORATE_TOKEN", site.program.token.clone());
@@ -204,9 +206,13 @@ impl<M: Machines> Administrator<M> {
         self.skip();
         // `machine join` has no name: it starts the machine on which the step runs.
         let address = self.step()["task"]["address"].clone();
-        let mut machines = self.machines().setup().machines.into_iter();
-        let machine = machines.find(|it| address == it.address || address == it.origin);
-        self.site.hooks.joining = machine.into_iter().map(|it| it.name).collect();
+        let machine = self
+            .machines()
+            .setup()
+            .machines
+            .into_iter()
+            .find(|machine| address == machine.address || address == machine.origin);
+        self.site.hooks.joining = machine.into_iter().map(|machine| machine.name).collect();
         match self.site.act(&self.plan).await {
             Ok(output) => self.transcript += &output,
             Err(output) => self.fail(&format!("the step failed:\n{output}")),
@@ -220,7 +226,8 @@ impl<M: Machines> Administrator<M> {
 
     /// Carries out the steps until the plan ends or `stops` holds for it. It has not acted on that state yet.
     pub async fn follow_until(&mut self, stops: impl Fn(&Value) -> bool) {
-        let (mut seen, mut since) = (Value::Null, Instant::now());
+        let mut seen = Value::Null;
+        let mut since = Instant::now();
         loop {
             self.read().await;
             if !is_open(&self.plan) || stops(&self.plan) {
@@ -275,7 +282,8 @@ impl<M: Machines> Administrator<M> {
         let start = Instant::now();
         self.submit(goal).await;
         self.follow_to_end("succeeded").await;
-        let (backend, title) = (self.site.backend, &self.plan["title"]);
+        let backend = self.site.backend;
+        let title = &self.plan["title"];
         eprintln!("{backend}, {title}: {} s", start.elapsed().as_secs());
     }
 
@@ -290,16 +298,20 @@ impl<M: Machines> Administrator<M> {
         }
         self.site.state().await;
         let (Ok(output) | Err(output)) = self.site.run_step(check).await;
-        let mut problems = output.lines().filter(|it| it.starts_with("FAIL"));
-        if !output.contains("member-reached") || problems.any(|it| !it.contains("refused")) {
+        let mut failures = output.lines().filter(|line| line.starts_with("FAIL"));
+        if !output.contains("member-reached") || failures.any(|line| !line.contains("refused")) {
             self.fail(&output);
         }
     }
 
     /// The plan that the ended one offers as a next step.
     pub fn offered_plan(&self) -> Value {
-        let mut steps = self.plan["next_steps"].as_array().unwrap().iter();
-        match steps.find(|step| step["plan"].is_object()) {
+        match self.plan["next_steps"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|step| step["plan"].is_object())
+        {
             Some(step) => step["plan"].clone(),
             None => self.fail("no plan is offered"),
         }
@@ -307,14 +319,19 @@ impl<M: Machines> Administrator<M> {
 
     /// Fails the test with everything that explains why.
     pub fn fail(&self, what: &str) -> ! {
-        let (plan, log) = (&self.plan, tail(&self.site.program.log()));
+        let plan = &self.plan;
+        let log = tail(&self.site.program.log());
         let mut report = format!("{plan}\n\n{}\n{log}{what}", self.transcript);
         let tokens = [
             self.site.hooks.machines.setup().token,
             Some(self.site.program.token.clone()),
             fs::read_to_string(self.folder.path().join("age")).ok(),
         ];
-        for secret in tokens.into_iter().flatten().filter(|it| !it.is_empty()) {
+        for secret in tokens
+            .into_iter()
+            .flatten()
+            .filter(|token| !token.is_empty())
+        {
             report = report.replace(&secret, "(secret)");
         }
         panic!("{report}");

@@ -1,6 +1,7 @@
 //! Quorate gets SIGKILL at each step of a recovery, and continues at that step.
 
-use quorate_test_support::{openbao::Seal, wait};
+use quorate_test_base::wait;
+use quorate_test_support::openbao::Seal;
 use serde_json::{Value, json};
 
 use super::{
@@ -15,7 +16,8 @@ fn position(plan: &Value) -> Option<usize> {
 
 /// Kills Quorate once at each step that lasts until the next read. Returns the names of these steps.
 async fn kill_at_each_step(admin: &mut Administrator<Openbao>) -> Vec<String> {
-    let (mut killed_at, mut last) = (Vec::new(), None);
+    let mut killed_at = Vec::new();
+    let mut last = None;
     loop {
         // A manual step has begun when the plan waits.
         let has_begun = |plan: &Value| {
@@ -35,7 +37,8 @@ async fn kill_at_each_step(admin: &mut Administrator<Openbao>) -> Vec<String> {
         if !is_open(&admin.plan) {
             return killed_at;
         }
-        let (before, name) = (admin.plan.clone(), name_of(admin.step()).to_owned());
+        let before = admin.plan.clone();
+        let name = name_of(admin.step()).to_owned();
         if name == "restore" {
             let has_arrived = async || (!admin.restores().is_empty()).then_some(());
             wait::for_some("the leader has the request", 60, has_arrived).await;
@@ -58,7 +61,10 @@ async fn recover_despite_kills(admin: &mut Administrator<Openbao>, options: Valu
     eprintln!("killed at {killed_at:?}");
     admin.follow_to_end("succeeded").await;
     for step in steps {
-        assert!(killed_at.iter().any(|it| it == step), "not at {step}");
+        assert!(
+            killed_at.iter().any(|killed| killed == step),
+            "not at {step}"
+        );
     }
     admin.check_recovered().await;
 }

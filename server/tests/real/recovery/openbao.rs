@@ -8,10 +8,8 @@ mod survivor;
 
 use std::time::Duration;
 
-use quorate_test_support::{
-    openbao::{Cluster, Seal},
-    wait,
-};
+use quorate_test_base::wait;
+use quorate_test_support::openbao::{Cluster, Seal};
 use serde_json::{Value, json};
 
 use super::{
@@ -37,7 +35,9 @@ impl Administrator<Openbao> {
         let mut found = Vec::new();
         for node in &self.site.hooks.machines.cluster.nodes {
             let log = node.log();
-            let lines = log.lines().filter(|it| it.ends_with(": applying snapshot"));
+            let lines = log
+                .lines()
+                .filter(|line| line.ends_with(": applying snapshot"));
             found.extend(lines.map(|_| node.id.clone()));
         }
         found

@@ -1,10 +1,8 @@
 use std::fs;
 
+use quorate_test_base::wait;
 use quorate_test_console::program::Program;
-use quorate_test_support::{
-    hashicorp_raft::{Nodes, TOKEN},
-    wait,
-};
+use quorate_test_support::hashicorp_raft::{Nodes, TOKEN};
 use serde_json::Value;
 
 const KEPT: &str = "the previous configuration stays in use";
@@ -19,9 +17,12 @@ fn is_led(view: &Value) -> bool {
 
 /// The next step of the issue with this code, if it exists.
 async fn advice(program: &Program, code: &str) -> Option<String> {
-    let problems: Value = serde_json::from_str(&program.get("/api/v1/issues").await).unwrap();
-    let mut problems = problems["items"].as_array().unwrap().iter();
-    let found = problems.find(|it| it["code"] == code)?;
+    let issues: Value = serde_json::from_str(&program.get("/api/v1/issues").await).unwrap();
+    let found = issues["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|issue| issue["code"] == code)?;
     Some(found["hint"].as_str().unwrap().to_owned())
 }
 
@@ -161,7 +162,8 @@ async fn missing_credential_is_the_issue_of_its_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 async fn server_with_earlier_data_dir_gets_sighup() {
     let program = Program::start(&simulated("blue"), &[]).await;
-    let (file, data) = (program.path("quorate.toml"), program.path("data"));
+    let file = program.path("quorate.toml");
+    let data = program.path("data");
     let text = fs::read_to_string(&file).unwrap();
     fs::write(&file, text.replace(&data, &program.path("moved"))).unwrap();
     let (code, output) = program.reload().await;

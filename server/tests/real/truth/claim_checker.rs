@@ -33,12 +33,13 @@ impl ActualState {
 
     /// The largest number of further failures that the cluster may survive.
     fn max_failures(&self) -> i64 {
-        self.count(|it| it.effect != Some(Effect::Absent)) - self.majority()
+        self.count(|member| member.effect != Some(Effect::Absent)) - self.majority()
     }
 
     /// The number it certainly survives: members that returned long enough ago count.
     fn min_failures(&self, recovery: Duration) -> i64 {
-        self.count(|it| it.effect.is_none() && it.since.elapsed() >= recovery) - self.majority()
+        self.count(|member| member.effect.is_none() && member.since.elapsed() >= recovery)
+            - self.majority()
     }
 
     fn changed(&self) -> Instant {
@@ -174,7 +175,11 @@ impl ClaimChecker {
 impl Score {
     fn example(&mut self, what: &str, actual_state: &ActualState, view: &Value) {
         if self.examples.len() < 20 {
-            let effects: Vec<_> = actual_state.0.values().map(|it| it.effect).collect();
+            let effects: Vec<_> = actual_state
+                .0
+                .values()
+                .map(|member| member.effect)
+                .collect();
             let text = format!(
                 "{what} {} ms after the last event, with {effects:?}: {}",
                 actual_state.changed().elapsed().as_millis(),
@@ -189,14 +194,15 @@ impl Score {
 pub fn describe(view: &Value) -> String {
     let members = view["members"].as_array().into_iter().flatten();
     let members: Vec<String> = members
-        .map(|it| {
+        .map(|member| {
             format!(
                 "{} {} {}",
-                it["id"], it["state"], it["participation"]["reason"]
+                member["id"], member["state"], member["participation"]["reason"]
             )
         })
         .collect();
-    let (sentence, leader) = (&view["sentence"], &view["leader"]["member"]);
+    let sentence = &view["sentence"];
+    let leader = &view["leader"]["member"];
     format!("{sentence} leader {leader} [{}]", members.join(", ")).replace('"', "")
 }
 

@@ -7,7 +7,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
 

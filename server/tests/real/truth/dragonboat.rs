@@ -2,10 +2,11 @@
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc, time::Duration};
 
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::Kind;
+use quorate_test_base::{process::Process, tools, wait};
 use quorate_test_console::console::{self, watching};
-use quorate_test_support::{etcd::free_host, process::Process, tools, wait};
+use quorate_test_support::etcd::free_host;
 use serde_json::Value;
 use tempfile::TempDir;
 
@@ -93,8 +94,9 @@ impl Dragonboat {
 
     /// Only the initial hosts are configured. They discover the others.
     pub fn restart(&mut self, name: &str) {
-        let known = HOSTS.map(|it| format!("{it}={}@{}", self.hosts[it].raft, self.origin(it)));
-        let initial = HOSTS.map(|it| self.hosts[it].raft.clone());
+        let known =
+            HOSTS.map(|host| format!("{host}={}@{}", self.hosts[host].raft, self.origin(host)));
+        let initial = HOSTS.map(|host| self.hosts[host].raft.clone());
         let arguments = [
             "host".to_owned(),
             "--switches".to_owned(),

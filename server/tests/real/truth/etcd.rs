@@ -3,15 +3,17 @@
 use std::{sync::Arc, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use quorate_drivers::{Connection, Driver, Login};
+use quorate_driver_api::Driver;
+use quorate_drivers::{ConnectionSettings, Login};
 use quorate_model::{Kind, Secret};
+use quorate_test_base::wait;
 use quorate_test_console::console::{self, watching};
 use quorate_test_support::{
     certificates::{Certificates, SOON},
-    etcd::{self, Cluster, Restore, Shape, Version, hex},
+    etcd,
+    etcd::{Cluster, Restore, Shape, Version, hex},
     link::Cut,
     load_balancer::LoadBalancer,
-    wait,
 };
 use serde_json::{Value, json};
 
@@ -124,7 +126,8 @@ impl Etcd {
     /// Makes the leader the only voter. The former voters return and cannot reach it, or they would exit.
     async fn split_by_forced_recovery(&mut self, roles: Roles) {
         let name = |member: usize| self.cluster.nodes[member].name.clone();
-        let (survivor, former) = (name(roles.leader), roles.followers.map(name));
+        let survivor = name(roles.leader);
+        let former = roles.followers.map(name);
         for name in &former {
             self.cluster.node_mut(name).process.kill();
         }
@@ -153,7 +156,7 @@ impl Subject for Etcd {
                 .cluster
                 .nodes
                 .iter()
-                .map(|it| it.client.clone())
+                .map(|node| node.client.clone())
                 .collect(),
         }
     }
@@ -164,7 +167,7 @@ impl Subject for Etcd {
             username: "root".to_owned(),
             password: Secret::new(PASSWORD),
         });
-        let connection = Connection {
+        let connection = ConnectionSettings {
             ca_pem: authority.map(String::into_bytes),
             login,
             ..watching::connection(Kind::Etcd, seeds)

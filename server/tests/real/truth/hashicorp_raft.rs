@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::Kind;
 use quorate_test_console::console::watching::{self, Console, act};
 use quorate_test_support::hashicorp_raft::{Nodes, TOKEN};

@@ -2,15 +2,16 @@
 
 use std::{os::unix::fs::symlink, sync::Arc, time::Duration};
 
-use quorate_drivers::{Connection, Driver};
+use quorate_driver_api::Driver;
+use quorate_drivers::ConnectionSettings;
 use quorate_model::{Kind, Secret};
+use quorate_test_base::tools;
 use quorate_test_console::console::{self, watching};
 use quorate_test_support::{
     certificates::{Certificates, SOON},
     link::Cut,
     load_balancer::LoadBalancer,
     openbao::{Certificate, Cluster, Node, Seal, Shape},
-    tools,
 };
 use serde_json::{Value, json};
 
@@ -56,10 +57,10 @@ pub async fn start(options: &Options) -> Openbao {
         _ => String::new(),
     };
     let certificates = (setting == "tls").then(|| Certificates::new(&["n1", "n2", "n3"]));
-    let certificate = certificates.as_ref().map(|it| Certificate {
-        certificate: it.path().join("{id}.pem"),
-        key: it.path().join("{id}.key"),
-        authority: it.path().join("authority.pem"),
+    let certificate = certificates.as_ref().map(|folder| Certificate {
+        certificate: folder.path().join("{id}.pem"),
+        key: folder.path().join("{id}.key"),
+        authority: folder.path().join("authority.pem"),
     });
     let shape = Shape {
         program: (setting == "vault").then(|| tools::path("vault")),
@@ -78,7 +79,7 @@ pub async fn start(options: &Options) -> Openbao {
     let mut cluster = Cluster::start_partitionable(shape).await;
     let namespace = if setting == "namespaces" { "team/" } else { "" };
     mount_store(&cluster, namespace).await;
-    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|node| node.api.clone())).await;
     let balancer = (setting == "shared-address").then_some(balancer);
     if let Some(balancer) = &balancer {
         cluster.advertise(&balancer.address).await;
@@ -131,13 +132,18 @@ impl Subject for Openbao {
     fn seeds(&self) -> Vec<String> {
         match &self.balancer {
             Some(balancer) => vec![balancer.address.clone()],
-            None => self.cluster.nodes.iter().map(|it| it.api.clone()).collect(),
+            None => self
+                .cluster
+                .nodes
+                .iter()
+                .map(|node| node.api.clone())
+                .collect(),
         }
     }
 
     fn driver(&self, seeds: Vec<String>) -> Arc<dyn Driver> {
         let authority = self.certificates.as_ref().map(Certificates::authority);
-        let connection = Connection {
+        let connection = ConnectionSettings {
             token: Some(Secret::new(&self.cluster.operator)),
             ca_pem: authority.map(String::into_bytes),
             ..watching::connection(self.kind(), seeds)
@@ -295,7 +301,8 @@ impl AccidentSubject for Openbao {
 
     fn writer(&self, member: usize) -> Option<Writer> {
         let api = self.cluster.nodes[member].api.clone();
-        let (http, token) = (console::client(), self.cluster.root.clone());
+        let http = console::client();
+        let token = self.cluster.root.clone();
         Some(Box::new(move |key: &str| {
             let request = http.put(format!("{api}/v1/truth/{key}"));
             let request = request.header("X-Vault-Token", &token);
@@ -312,9 +319,9 @@ impl AccidentSubject for Openbao {
     /// Does not wait for the node's health, which may depend on a leader.
     async fn unseal(&self, member: usize) {
         let id = &self.cluster.nodes[member].id;
-        let is_unsealed = async |it: &Cluster| {
-            let key = json!({ "key": it.unseal_key });
-            it.put(id, "sys/unseal", key).await.1["sealed"] == false
+        let is_unsealed = async |cluster: &Cluster| {
+            let key = json!({ "key": cluster.unseal_key });
+            cluster.put(id, "sys/unseal", key).await.1["sealed"] == false
         };
         self.cluster.until("it is unsealed", 60, is_unsealed).await;
     }
@@ -347,7 +354,8 @@ impl Openbao {
             disks: None,
             ..self.cluster.shape.clone()
         };
-        let (original, dir) = (&self.cluster.nodes[member], self.disks.path().join("clone"));
+        let original = &self.cluster.nodes[member];
+        let dir = self.disks.path().join("clone");
         let node = Node::new(&original.program, &dir, &original.id, &shape);
         let node = self.cloned_node.insert(node);
         node.start();

@@ -7,10 +7,10 @@ use std::{
     sync::Arc,
 };
 
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::Kind;
+use quorate_test_base::{process::Process, wait};
 use quorate_test_console::console::{self, watching};
-use quorate_test_support::{process::Process, wait};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -77,7 +77,8 @@ impl Openraft {
     fn run(&mut self, member: &str, more: &[&str]) {
         let token = self.dir.path().join("token");
         let node = self.nodes.get_mut(member).unwrap();
-        let (dir, token) = (node.dir.to_str().unwrap(), token.to_str().unwrap());
+        let dir = node.dir.to_str().unwrap();
+        let token = token.to_str().unwrap();
         let number = node.number.to_string();
         let arguments = [
             "demo-node",

@@ -6,8 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::{Console, act};
-use quorate_test_support::{load_balancer::LoadBalancer, seed, wait};
+use quorate_test_support::{load_balancer::LoadBalancer, seed};
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
@@ -104,7 +105,8 @@ fn check(report: &Value, options: &Options) {
     if options.only_fault.is_none() {
         assert_ne!(report["fatal_tries"], 0, "no fatal change was tried");
     }
-    let (alarms, samples) = (&report["false_alarm"], &report["samples"]);
+    let alarms = &report["false_alarm"];
+    let samples = &report["samples"];
     let share = alarms.as_f64().unwrap() / samples.as_f64().unwrap();
     if options.length >= LONG_ROUND {
         assert_ne!(report["stable_samples"], 0, "the cluster was never stable");
@@ -135,7 +137,8 @@ fn required_faults<S: Subject>(subject: &S, options: &Options) -> Vec<Fault> {
 
 /// Never ends. Prints each new claim, so that a failed round shows how it came about.
 async fn sample(console: &Console, checker: &ClaimChecker) {
-    let (start, mut last_claim) = (Instant::now(), String::new());
+    let start = Instant::now();
+    let mut last_claim = String::new();
     loop {
         let before = checker.actual_state();
         let view = console.view().await;
@@ -218,7 +221,8 @@ async fn write_until_missing<S: Subject>(
     checker: &ClaimChecker,
     member: &str,
 ) -> Instant {
-    let (start, mut stored) = (Instant::now(), 0);
+    let start = Instant::now();
+    let mut stored = 0;
     loop {
         for _ in 0..10 {
             if subject.write(60_000).await {
@@ -354,7 +358,8 @@ async fn wait_until_healthy<S: Subject>(subject: &S, console: &Console, longest:
     })
     .await;
     let Err(view) = result else { return };
-    let (sentence, issues) = (&view["sentence"], &view["issues"]);
+    let sentence = &view["sentence"];
+    let issues = &view["issues"];
     panic!("no recovery: {sentence} {issues:#}\n{}", subject.logs());
 }
 

@@ -4,8 +4,9 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_model::Kind;
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::Console;
-use quorate_test_support::{seed, wait};
+use quorate_test_support::seed;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::SliceRandom};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -153,10 +154,13 @@ impl<S: StopSubject> Round<S> {
             .await;
         }
         let is_healthy = |view: &Value| {
-            let mut members = view["members"].as_array().unwrap().iter();
             view["quorum"]["tolerates"] == 1
                 && view["leader"]["status"] == "agreed"
-                && members.all(|member| member["participation"]["reason"].is_null())
+                && view["members"]
+                    .as_array()
+                    .unwrap()
+                    .iter()
+                    .all(|member| member["participation"]["reason"].is_null())
         };
         self.console
             .wait_for_view("the recovery", 120, is_healthy)

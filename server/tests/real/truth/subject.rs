@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_drivers::Driver;
+use quorate_driver_api::Driver;
 use quorate_model::Kind;
 
 use super::accidents::Writer;

@@ -99,7 +99,8 @@ fn check_membership(view: &Value) -> Check {
             .filter(|member| (member["role"] != "learner") == votes);
         with.filter_map(|member| member["id"].as_str()).collect()
     };
-    let (voters, learners) = (of_role(true), of_role(false));
+    let voters = of_role(true);
+    let learners = of_role(false);
     ensure(
         voters.len() + learners.len() == members.len(),
         "an id is there twice, or none",

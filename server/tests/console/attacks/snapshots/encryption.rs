@@ -2,8 +2,8 @@
 
 use std::{fs, path::PathBuf};
 
+use quorate_test_base::wait;
 use quorate_test_console::object_storage::new_identity;
-use quorate_test_support::wait;
 
 use super::{CLUSTER, Machine, PLAIN_TEXT, SnapshotServer, fetch, scheduled_storage};
 
@@ -24,7 +24,12 @@ fn plain_files(machine: &Machine) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = modes.into_iter().map(|(file, _)| file).collect();
     for storage in ["backups", "second"] {
         let objects = fs::read_dir(machine.path(&format!("{storage}/snapshots/{CLUSTER}")));
-        files.extend(objects.into_iter().flatten().map(|it| it.unwrap().path()));
+        files.extend(
+            objects
+                .into_iter()
+                .flatten()
+                .map(|entry| entry.unwrap().path()),
+        );
     }
     files.retain(|file| fs::read(file).is_ok_and(|content| has_plain_text(&content)));
     files
@@ -43,7 +48,10 @@ async fn assert_download_decrypts(machine: &Machine, server: &SnapshotServer, id
     let identity = machine.path("identity").display().to_string();
     let arguments = [id, "--storage", "backups", "--identity", &identity];
     let (file, printed) = fetch(&machine.site.configuration(), &arguments);
-    assert!(file.is_some_and(|it| has_plain_text(&it)), "{printed}");
+    assert!(
+        file.is_some_and(|content| has_plain_text(&content)),
+        "{printed}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

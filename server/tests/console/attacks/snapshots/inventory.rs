@@ -2,7 +2,7 @@
 
 use std::{fs, os::unix::fs::DirBuilderExt as _};
 
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 use serde_json::Value;
 
 use super::{CLUSTER, Machine, SnapshotServer, run, scheduled_storage};
@@ -15,19 +15,26 @@ async fn view(server: &SnapshotServer) -> Value {
 
 async fn lost_issue(server: &SnapshotServer) -> Option<Value> {
     let view = view(server).await;
-    let mut issues = view["issues"].as_array().unwrap().iter();
-    issues.find(|it| it["code"] == "snapshot-lost").cloned()
+    view["issues"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|issue| issue["code"] == "snapshot-lost")
+        .cloned()
 }
 
 /// The IDs that each audit entry with this action names, sorted.
 async fn recorded(server: &SnapshotServer, action: &str) -> Vec<Vec<String>> {
     let page = server.console.get("/audit?limit=200").await;
     let entries = page["items"].as_array().unwrap().iter();
-    let ids = entries.filter(|it| it["action"] == action).map(|entry| {
-        let mut ids: Vec<String> = serde_json::from_value(entry["seen"]["ids"].clone()).unwrap();
-        ids.sort();
-        ids
-    });
+    let ids = entries
+        .filter(|entry| entry["action"] == action)
+        .map(|entry| {
+            let mut ids: Vec<String> =
+                serde_json::from_value(entry["seen"]["ids"].clone()).unwrap();
+            ids.sort();
+            ids
+        });
     ids.collect()
 }
 
@@ -78,7 +85,8 @@ async fn emptied_storage_is_reported_until_objects_return() {
 async fn damaged_and_missing_copies_displace_no_good_one() {
     let machine = Machine::new();
     let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
-    let (good, damaged) = (server.take().await, server.take().await);
+    let good = server.take().await;
+    let damaged = server.take().await;
     let object = machine.object(&damaged, "snap");
     let same_size = fs::read(&object).unwrap().to_ascii_uppercase();
     fs::write(object, same_size).unwrap();
@@ -122,7 +130,8 @@ async fn storage_that_cannot_be_listed_is_reported() {
     let machine = Machine::new();
     let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
     server.take().await;
-    let (mounted, away) = (machine.path("backups"), machine.path("away"));
+    let mounted = machine.path("backups");
+    let away = machine.path("away");
     fs::rename(&mounted, &away).unwrap();
     server.take_inventory().await;
     assert!(lost_issue(&server).await.is_some());
@@ -142,9 +151,19 @@ async fn lose_data_directory(machine: &Machine) -> Vec<String> {
     ids
 }
 
-async fn assert_listed(server: &SnapshotServer, ids: &[String], is_foreign: bool) {
+/// Whose snapshots Quorate takes them to be.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Ownership {
+    Own,
+    Foreign,
+}
+
+async fn assert_listed(server: &SnapshotServer, ids: &[String], ownership: Ownership) {
+    let is_foreign = ownership == Ownership::Foreign;
     let snapshots = server.snapshots().await;
-    let listed = snapshots.iter().map(|it| it["id"].as_str().unwrap());
+    let listed = snapshots
+        .iter()
+        .map(|snapshot| snapshot["id"].as_str().unwrap());
     assert_eq!(listed.collect::<Vec<_>>(), ids);
     for snapshot in &snapshots {
         assert_eq!(snapshot["foreign"], is_foreign, "{snapshot}");
@@ -158,7 +177,7 @@ async fn new_installation_lists_but_never_deletes_foreign_snapshots() {
     let machine = Machine::new();
     let foreign = lose_data_directory(&machine).await;
     let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
-    assert_listed(&server, &foreign, true).await;
+    assert_listed(&server, &foreign, Ownership::Foreign).await;
     let found = recorded(&server, "snapshots_found").await;
     assert_eq!(found.concat(), foreign);
 
@@ -173,7 +192,7 @@ async fn new_installation_with_old_key_adopts_snapshots() {
     let machine = Machine::new();
     let earlier = lose_data_directory(&machine).await;
     let server = start_with_old_key(&machine).await;
-    assert_listed(&server, &earlier, false).await;
+    assert_listed(&server, &earlier, Ownership::Own).await;
 
     let new = server.take().await;
     assert_eq!(machine.stored(), [earlier[1].clone(), new]);

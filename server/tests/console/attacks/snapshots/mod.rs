@@ -15,10 +15,10 @@ use std::{
 
 use quorate::configuration::Configuration;
 use quorate_control::{ClusterSetup, PollIntervals};
-use quorate_model::{AccessRole, Grant};
-use quorate_simulated::Cluster;
-use quorate_test_console::console::{Running, json as body_of, watching::Console};
-use quorate_test_support::wait;
+use quorate_model::{AccessRole, CopyState, Grant};
+use quorate_simulated::SimulatedCluster;
+use quorate_test_base::wait;
+use quorate_test_console::console::{ConsoleParts, Running, json as body_of, watching::Console};
 use reqwest::Response;
 use serde_json::{Value, json};
 
@@ -42,7 +42,7 @@ struct Machine {
     site: Site,
     /// The part of the configuration that never changes.
     base: String,
-    cluster: Cluster,
+    cluster: SimulatedCluster,
 }
 
 impl Machine {
@@ -53,7 +53,7 @@ impl Machine {
         let machine = Self {
             base: fs::read_to_string(site.configuration()).unwrap(),
             site,
-            cluster: Cluster::healthy(3, 1),
+            cluster: SimulatedCluster::healthy(3, 1),
         };
         for storage in ["backups", "second"] {
             fs::create_dir(machine.path(storage)).unwrap();
@@ -93,20 +93,27 @@ impl Machine {
     async fn start(&self, text: &str) -> SnapshotServer {
         let configuration = self.configure(text);
         let unused = tempfile::tempdir().unwrap();
-        let running = Running::on((unused, self.cluster.clone()), |settings| {
-            let mut registration = settings.clusters[0].registration.clone();
-            registration.name = OTHER_CLUSTER.into();
-            settings.clusters.push(ClusterSetup {
-                registration,
-                driver: Cluster::healthy(1, 0).driver(),
-                join_allowed: Vec::new(),
-                polling: PollIntervals::default(),
-            });
-            settings.data_dir = configuration.data_dir;
-            settings.storage = configuration.storage;
-            settings.schedules = configuration.schedules;
-            settings.snapshots = configuration.snapshots;
-        })
+        let running = Running::on(
+            ConsoleParts {
+                data: unused,
+                cluster: self.cluster.clone(),
+            },
+            |settings| {
+                let mut registration = settings.clusters[0].registration.clone();
+                registration.name = OTHER_CLUSTER.into();
+                settings.clusters.push(ClusterSetup {
+                    registration,
+                    driver: SimulatedCluster::healthy(1, 0).driver(),
+                    seeds: Vec::new(),
+                    join_allowed: Vec::new(),
+                    polling: PollIntervals::default(),
+                });
+                settings.data_dir = configuration.data_dir;
+                settings.storage = configuration.storage;
+                settings.schedules = configuration.schedules;
+                settings.snapshots = configuration.snapshots;
+            },
+        )
         .await;
         let admin = create_token(&running, Grant::everywhere(AccessRole::Admin)).await;
         let server = SnapshotServer {
@@ -248,10 +255,14 @@ impl SnapshotServer {
     async fn wait_for_retention(&self, id: &str) {
         let change = self.console.end(id).await;
         assert_eq!(change["state"], "succeeded", "{change}");
+        let control = &self.console.running.control;
+        let operator = control.access.command_line_operator();
         wait::until("the storages are listed", wait::DEFAULT, async || {
-            let snapshot = self.console.get(&format!("/snapshots/{id}")).await;
-            let mut copies = snapshot["copies"].as_array().unwrap().iter();
-            copies.all(|copy| copy["state"] != "stored" || copy["fingerprint"].is_string())
+            let snapshot = control.snapshots.get(&operator, id).await.unwrap();
+            snapshot
+                .copies
+                .iter()
+                .all(|copy| copy.state != CopyState::Stored || copy.fingerprint.is_some())
         })
         .await;
         // It waits for the inventory that has begun, with its deletions.
@@ -269,7 +280,9 @@ impl SnapshotServer {
     /// The state of each snapshot's first copy, oldest first.
     async fn states(&self) -> Vec<String> {
         let snapshots = self.snapshots().await;
-        let states = snapshots.iter().map(|it| it["copies"][0]["state"].as_str());
+        let states = snapshots
+            .iter()
+            .map(|snapshot| snapshot["copies"][0]["state"].as_str());
         states.map(|state| state.unwrap().to_owned()).collect()
     }
 }

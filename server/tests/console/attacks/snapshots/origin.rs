@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use quorate::configuration::Configuration;
-use quorate_audit_verify::note::{Note, SigningKey};
+use quorate_audit_verify::note::{SignedNote, SigningKey};
 use quorate_object_storage::{Digest, SnapshotName};
 use quorate_test_console::object_storage::new_identity;
 use serde_json::{Value, json};
@@ -27,7 +27,8 @@ fn public_key(machine: &Machine) -> String {
 
 /// The configuration of a machine that has only the storage.
 fn recovery_configuration(machine: &Machine) -> PathBuf {
-    let (data, storage) = (machine.path("no-data"), machine.path("backups"));
+    let data = machine.path("no-data");
+    let storage = machine.path("backups");
     let text = format!(
         "[server]\ndata_dir = {data:?}\n[[storage]]\nname = \"backups\"\nurl = \"file://{}\"\n",
         storage.display()
@@ -47,10 +48,11 @@ async fn replace_and_sign(machine: &Machine, id: &str) {
     };
     let mut manifest = storage.snapshot(&name, &[]).await.unwrap().manifest;
     (manifest.content, manifest.encrypted) = (Digest::of(FORGED), None);
-    let (file, genuine) = (machine.path("forged"), public_key(machine));
+    let file = machine.path("forged");
+    let genuine = public_key(machine);
     fs::write(&file, FORGED).unwrap();
     let key = SigningKey::of_seed(genuine.split('+').next().unwrap(), [7; 32]).unwrap();
-    let sign = |text: &str| Note::sign(text, &[key]).map_err(|error| error.to_string());
+    let sign = |text: &str| SignedNote::sign(text, &[key]).map_err(|error| error.to_string());
     storage.save_snapshot(&file, &manifest, sign).await.unwrap();
 }
 
@@ -106,7 +108,8 @@ async fn forged_snapshots_are_refused_skipped_and_listed() {
     assert_eq!(server.states().await, expected);
     server.stop().await;
 
-    let (key, genuine) = (public_key(&machine), machine.object(&genuine_id, "snap"));
+    let key = public_key(&machine);
+    let genuine = machine.object(&genuine_id, "snap");
     for (configuration, keys) in [
         // The data directory has the genuine files.
         (machine.site.configuration(), vec!["--storage", "backups"]),
@@ -157,7 +160,7 @@ async fn fetch_without_keys_warns_and_refuses_plain_replacement() {
     let decrypting = [id.as_str(), "--identity", identity.to_str().unwrap()];
     let (file, printed) = fetch(&configuration, &decrypting);
     assert!(
-        file.is_some_and(|it| it.starts_with(PLAIN_TEXT)),
+        file.is_some_and(|content| content.starts_with(PLAIN_TEXT)),
         "{printed}"
     );
 

@@ -3,11 +3,9 @@
 use std::time::Duration;
 
 use quorate_model::{AccessRole, Grant};
+use quorate_test_base::wait;
 use quorate_test_console::console::{client, json as body_of};
-use quorate_test_support::{
-    fake_clock::{DAY_SECONDS, FakeClock},
-    wait,
-};
+use quorate_test_support::fake_clock::{DAY_SECONDS, FakeClock};
 use serde_json::json;
 
 use super::{CLUSTER, Machine, create_token, run, scheduled_storage};
@@ -77,7 +75,8 @@ async fn start_years_ahead_deletes_no_snapshot_until_confirmed() {
         "--reason",
         "the clock is right",
     ]);
-    let (http, snapshot) = (client(), json!({ "action": "snapshot" }));
+    let http = client();
+    let snapshot = json!({ "action": "snapshot" });
     wait::until("another snapshot starts", wait::DEFAULT, async || {
         program.change(&http, token, &snapshot).await.status() == 202
     })

@@ -18,7 +18,8 @@ async fn storage_of_another_team_is_invisible_and_unusable() {
         scheduled_storage("backups", "")
     );
     let server = machine.start(&text).await;
-    let (running, admin) = (&server.console.running, &server.console.admin);
+    let running = &server.console.running;
+    let admin = &server.console.admin;
     server.take_as(admin, OTHER_CLUSTER, None).await;
     let grant = Grant {
         role: AccessRole::Operator,

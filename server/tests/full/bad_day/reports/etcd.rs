@@ -41,7 +41,7 @@ pub(super) async fn printed_start_command(console: &Console) -> String {
 }
 
 async fn wait_until_writable(cluster: &Cluster) {
-    let is_writable = async |it: &Cluster| it.put("n1", "probe", 1).await.0 == 200;
+    let is_writable = async |cluster: &Cluster| cluster.put("n1", "probe", 1).await.0 == 200;
     cluster.until("a write succeeds", 60, is_writable).await;
 }
 
@@ -50,7 +50,7 @@ async fn restart_with(cluster: &mut Cluster, name: &str, options: &[&str]) {
     cluster.node_mut(name).process.stop().await;
     cluster.shape.options = options.iter().copied().map(str::to_owned).collect();
     cluster.restart(name);
-    let responds = async |it: &Cluster| it.status(name).await.is_some();
+    let responds = async |cluster: &Cluster| cluster.status(name).await.is_some();
     cluster.until("the member responds", 60, responds).await;
 }
 
@@ -69,7 +69,7 @@ async fn new_member_with_own_cluster_is_named() {
          --listen-peer-urls {peer} --advertise-client-urls {client}"
     );
     cluster.start_manually("n3", &alone);
-    let is_writable = async |it: &Cluster| it.put("n3", "lost", 1).await.0 == 200;
+    let is_writable = async |cluster: &Cluster| cluster.put("n3", "lost", 1).await.0 == 200;
     cluster.until("n3 takes writes", 60, is_writable).await;
     assert_eq!(cluster.members("n3").await.len(), 1);
     assert_eq!(cluster.members("n1").await.len(), 3);
@@ -133,8 +133,8 @@ async fn smaller_quota_of_one_member_is_named() {
     let small = cluster.follower().await;
     restart_with(&mut cluster, &small, &["--quota-backend-bytes=2000000"]).await;
     let leader = cluster.settled_leader().await;
-    let is_full = async |it: &Cluster| {
-        let (_, response) = it.put(&leader, "probe", 1).await;
+    let is_full = async |cluster: &Cluster| {
+        let (_, response) = cluster.put(&leader, "probe", 1).await;
         response.to_string().contains("database space exceeded")
     };
     cluster.until("all writes fail", 60, is_full).await;
@@ -155,9 +155,10 @@ async fn smaller_quota_of_one_member_is_named() {
 
     restart_with(&mut cluster, &small, &[]).await;
     let only_alarm_remains = |view: &Value| {
-        let mut issues = list(&view["issues"]).iter();
         view["quorum"]["participating"] == 3
-            && !issues.any(|it| it.to_string().contains("--quota-backend-bytes"))
+            && !list(&view["issues"])
+                .iter()
+                .any(|issue| issue.to_string().contains("--quota-backend-bytes"))
     };
     console
         .wait_for_view("the quota is raised", 60, only_alarm_remains)
@@ -181,14 +182,15 @@ async fn learner_listed_as_voter_does_not_count() {
     };
     let cluster = etcd::start(shape).await;
     let console = watch(&cluster).await;
-    let (leader, follower) = (cluster.settled_leader().await, cluster.follower().await);
+    let leader = cluster.settled_leader().await;
+    let follower = cluster.follower().await;
     let id = cluster.id("n3");
     let decimal = u64::from_str_radix(&id, 16).unwrap().to_string();
     let update = json!({ "ID": decimal, "peerURLs": [cluster.node("n3").peer] });
     let (status, response) = cluster.call(&leader, "cluster/member/update", update).await;
     assert_eq!(status, 200, "{response}");
     let members = cluster.members(&leader).await;
-    let voters = members.iter().filter(|(_, _, is_learner)| !is_learner);
+    let voters = members.iter().filter(|member| !member.is_learner);
     assert_eq!(voters.count(), 3, "{members:?}");
     // Three real voters would tolerate this.
     cluster.node(&follower).process.freeze();

@@ -1,6 +1,8 @@
 //! Healthy clusters with an address, a certificate or a token that needs an explanation.
 
+use quorate_driver_api::PollContext;
 use quorate_model::{Kind, Timestamp};
+use quorate_test_base::{ports, process::Process, wait};
 use quorate_test_console::{
     console::watching::{Console, driver},
     program::Program,
@@ -9,9 +11,6 @@ use quorate_test_support::{
     certificates::Certificates,
     etcd,
     openbao::{Certificate, Cluster, Shape},
-    ports,
-    process::Process,
-    wait,
 };
 use serde_json::{Value, json};
 
@@ -27,10 +26,8 @@ use crate::{
 
 #[tokio::test(flavor = "multi_thread")]
 async fn proxy_and_http_port_are_named_as_seeds() {
-    let (pages, proxy) = (
-        format!("127.0.0.1:{}", ports::reserve()),
-        format!("127.0.0.1:{}", ports::reserve()),
-    );
+    let pages = format!("127.0.0.1:{}", ports::reserve());
+    let proxy = format!("127.0.0.1:{}", ports::reserve());
     let mut cluster = etcd::start(shape(1)).await;
     let client = cluster.node("n1").client.clone();
     cluster.node_mut("n1").process.stop().await;
@@ -63,7 +60,7 @@ async fn proxy_and_http_port_are_named_as_seeds() {
             let view = console.view().await;
             assert!(expected.find(&view).is_ok(), "{view}");
         }
-        let lines = driver.diagnose().await;
+        let lines = driver.diagnose(&PollContext::default()).await;
         assert!(!lines[0].ok && lines[0].text.contains(cause), "{lines:?}");
         console.running.stop().await;
     }
@@ -114,9 +111,14 @@ async fn final_end_of_renewable_token_is_named() {
             .to_owned()
     };
     let connect = |token: &str| driver(Kind::Openbao, vec![cluster.node("n1").api.clone()], token);
-    let check = async |token: &str| format!("{:?}", connect(token).diagnose().await);
+    let check = async |token: &str| {
+        format!(
+            "{:?}",
+            connect(token).diagnose(&PollContext::default()).await
+        )
+    };
 
-    let began = quorate_drivers::clock::now();
+    let began = quorate_clock::now();
     let token = log_in("usual", json!({ "token_ttl": "1h" })).await;
     let lines = check(&token).await;
     let end: Timestamp = began.plus_ms(32 * 24 * 3_600_000 - 2_000);

@@ -11,8 +11,8 @@ mod stops;
 
 use std::time::Duration;
 
+use quorate_test_base::{process, tools, wait};
 use quorate_test_console::console::watching::Console;
-use quorate_test_support::{process, tools, wait};
 use serde_json::{Value, json};
 
 /// Longer than every detection time in docs/detection.md while somebody views the cluster.
@@ -37,8 +37,11 @@ impl Expected<'_> {
         }
         let issues = list(&view["issues"]);
         let everything: String = issues.iter().map(describe).collect();
-        let mut wrong_words = self.wrong_words.iter();
-        if let Some(wrong) = wrong_words.find(|words| mentions(&everything, words)) {
+        if let Some(wrong) = self
+            .wrong_words
+            .iter()
+            .find(|words| mentions(&everything, words))
+        {
             return Err(format!("an issue contains \"{wrong}\""));
         }
         let explains = |issue: &&Value| {
@@ -66,7 +69,8 @@ async fn explanation(console: &Console, expected: Expected<'_>) -> Value {
     let (Ok(view) | Err(view)) = result;
     eprintln!("{}: {}", view["verdict"], view["sentence"]);
     for issue in list(&view["issues"]) {
-        let (severity, code) = (&issue["severity"], &issue["code"]);
+        let severity = &issue["severity"];
+        let code = &issue["code"];
         eprint!("{severity} {code}: {}", describe(issue));
     }
     match expected.find(&view) {
@@ -97,12 +101,15 @@ fn offered_changes(issue: &Value) -> Vec<&Value> {
 }
 
 fn mentions(text: &str, alternatives: &str) -> bool {
-    let (text, alternatives) = (text.to_lowercase(), alternatives.to_lowercase());
+    let text = text.to_lowercase();
+    let alternatives = alternatives.to_lowercase();
     alternatives.split('|').any(|words| text.contains(words))
 }
 
 fn is_one_of(value: &Value, alternatives: &str) -> bool {
-    alternatives.split('|').any(|it| *value == it)
+    alternatives
+        .split('|')
+        .any(|alternative| *value == alternative)
 }
 
 fn list(value: &Value) -> &[Value] {

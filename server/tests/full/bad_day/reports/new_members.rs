@@ -3,11 +3,13 @@
 use std::fs;
 
 use quorate_model::Kind;
+use quorate_test_base::{ports, wait};
 use quorate_test_console::console::watching::{Console, act};
 use quorate_test_support::{
     certificates::Certificates,
-    etcd::{self, Cluster, Shape},
-    openbao, ports, wait,
+    etcd,
+    etcd::{Cluster, Shape},
+    openbao,
 };
 use serde_json::{Value, json};
 
@@ -75,7 +77,8 @@ async fn wait_until_joined(console: &Console, cluster: &Cluster) {
 async fn plan_names_learner_started_as_new_cluster() {
     let mut cluster = etcd::start(shape(3)).await;
     let console = watch(&cluster).await;
-    let (peer, old) = (cluster.new_member("n4").await, cluster.follower().await);
+    let peer = cluster.new_member("n4").await;
+    let old = cluster.follower().await;
     let path = start_plan(
         &console,
         json!({ "goal": "replace", "member": old, "with": [peer] }),
@@ -210,9 +213,11 @@ mod needs_namespaces {
 
     async fn grow() {
         let dir = tempfile::tempdir().unwrap();
-        let (first, second) = (Machine::create(1).await, Machine::create(2).await);
+        let first = Machine::create(1).await;
+        let second = Machine::create(2).await;
         let start = |machine: &Machine, options: &str| {
-            let (program, host) = (etcd::Version::V3_6.program(), &machine.host);
+            let program = etcd::Version::V3_6.program();
+            let host = &machine.host;
             let data = dir.path().join(host);
             let command = format!(
                 "exec {program:?} --data-dir {data:?} --listen-client-urls http://{host}:2379 --advertise-client-urls http://{host}:2379 {options}"

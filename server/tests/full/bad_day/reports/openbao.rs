@@ -3,11 +3,9 @@
 use std::fs;
 
 use quorate_model::Kind;
+use quorate_test_base::tools;
 use quorate_test_console::console::watching::{Console, driver, issue};
-use quorate_test_support::{
-    openbao::{Cluster, Seal, Shape},
-    tools,
-};
+use quorate_test_support::openbao::{Cluster, Seal, Shape};
 use serde_json::{Value, json};
 
 use super::{Expected, explanation, mentions, wait_until_ok};
@@ -53,12 +51,13 @@ async fn restart_with(cluster: &mut Cluster, id: &str, options: &str) -> String 
 }
 
 pub(super) async fn wait_for_log(cluster: &Cluster, words: &str) {
-    let is_logged = async |it: &Cluster| it.nodes.iter().any(|node| node.log().contains(words));
+    let is_logged =
+        async |cluster: &Cluster| cluster.nodes.iter().any(|node| node.log().contains(words));
     cluster.until(words, 60, is_logged).await;
 }
 
 async fn wait_until_active(cluster: &Cluster, console: &Console) {
-    let is_active = async |it: &Cluster| it.leader().await.is_some();
+    let is_active = async |cluster: &Cluster| cluster.leader().await.is_some();
     cluster.until("a node is active", 60, is_active).await;
     let is_agreed = |view: &Value| view["leader"]["status"] == "agreed";
     console.wait_for_view("a leader", 60, is_agreed).await;
@@ -95,8 +94,8 @@ async fn failed_auto_unseal_asks_for_no_keys() {
 async fn pending_seal_migration_gets_working_command() {
     let (mut cluster, console) = start(Kind::Openbao, shape(3, Seal::Shamir)).await;
     restart_with(&mut cluster, "n3", OTHER_SEAL).await;
-    let is_pending = async |it: &Cluster| {
-        let (_, status) = it.get("n3", "sys/seal-status").await;
+    let is_pending = async |cluster: &Cluster| {
+        let (_, status) = cluster.get("n3", "sys/seal-status").await;
         status["migration"] == true
     };
     cluster
@@ -125,7 +124,13 @@ async fn pending_seal_migration_gets_working_command() {
 }
 
 /// A node with a transit key, a token that may use this key, and the `seal` block for both.
-pub(super) async fn start_key_service() -> (Cluster, String, String) {
+pub(super) struct KeyService {
+    pub node: Cluster,
+    pub token: String,
+    pub seal: String,
+}
+
+pub(super) async fn start_key_service() -> KeyService {
     let service = Cluster::start(shape(1, Seal::Static)).await;
     let policy = r#"path "transit/*" { capabilities = ["read", "update"] }"#;
     for (path, body) in [
@@ -141,12 +146,17 @@ pub(super) async fn start_key_service() -> (Cluster, String, String) {
         "seal \"transit\" {{\n  address = \"{address}\"\n  token = \"{token}\"\n  \
          mount_path = \"transit/\"\n  key_name = \"unseal\"\n  disable_renewal = \"true\"\n}}\n"
     );
-    (service, token, seal)
+    KeyService {
+        node: service,
+        token,
+        seal,
+    }
 }
 
 /// Whether the backend's own command saves a snapshot.
 async fn can_save_snapshot(cluster: &Cluster) -> bool {
-    let (node, folder) = (cluster.node("n1"), tempfile::tempdir().unwrap());
+    let node = cluster.node("n1");
+    let folder = tempfile::tempdir().unwrap();
     let mut save = tokio::process::Command::new(&node.program);
     save.args(["operator", "raft", "snapshot", "save"]);
     save.arg(folder.path().join("snapshot")).env_clear();
@@ -161,7 +171,11 @@ async fn can_save_snapshot(cluster: &Cluster) -> bool {
 /// <https://github.com/hashicorp/vault/issues/13130>
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshot_with_broken_seal_names_the_seal() {
-    let (service, token, seal) = start_key_service().await;
+    let KeyService {
+        node: service,
+        token,
+        seal,
+    } = start_key_service().await;
     let shape = Shape {
         options: seal,
         ..shape(1, Seal::Static)

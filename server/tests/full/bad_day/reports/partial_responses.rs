@@ -3,8 +3,9 @@
 use std::time::{Duration, Instant};
 
 use quorate_model::Kind;
+use quorate_test_base::{process::Process, wait};
 use quorate_test_console::console::watching::{Console, driver};
-use quorate_test_support::{etcd, openbao, process::Process, wait};
+use quorate_test_support::{etcd, openbao};
 use serde_json::{Value, json};
 use tokio::{io::AsyncWriteExt, net::TcpStream};
 
@@ -195,7 +196,8 @@ mod needs_root {
         })
         .await;
         let console = watch(&cluster).await;
-        let (slow, follower) = (cluster.settled_leader().await, cluster.follower().await);
+        let slow = cluster.settled_leader().await;
+        let follower = cluster.follower().await;
         let id = cluster.id(&slow);
         let mut tracer = inject(&cluster, &slow, "fdatasync", "delay_enter=1500000").await;
         let writes = async {
@@ -214,8 +216,8 @@ mod needs_root {
                 began.elapsed().as_secs() >= 15 && codes(view) == ["disk-slow"]
             };
             let view = console.wait_for_view("the slow disk", 60, is_named).await;
-            let issue = issue(&view, "disk-slow", &id).unwrap();
-            let outcome = console.done(offered_changes(issue)[0]).await;
+            let slow_disk = issue(&view, "disk-slow", &id).unwrap();
+            let outcome = console.done(offered_changes(slow_disk)[0]).await;
             assert!(!outcome.contains("No response"), "{outcome}");
             assert_ne!(cluster.settled_leader().await, slow);
             assert!(
@@ -237,7 +239,8 @@ mod needs_root {
     async fn defragmenting_member_is_not_unreachable() {
         let cluster = etcd::start(shape(3)).await;
         let console = watch(&cluster).await;
-        let (leader, busy) = (cluster.settled_leader().await, cluster.follower().await);
+        let leader = cluster.settled_leader().await;
+        let busy = cluster.follower().await;
         let mut tracer = inject(&cluster, &busy, "/^rename", "delay_enter=90000000").await;
         let (has_finished, _) = shell(&format!(
             "etcdctl --endpoints={} --command-timeout=2s defrag",

@@ -4,29 +4,31 @@
 use std::{fs, process::Command, time::Duration};
 
 use quorate_model::Kind;
+use quorate_test_base::{process, tools, wait};
 use quorate_test_console::console::watching::{Console, act, driver};
-use quorate_test_support::{
-    certificates::Certificates,
-    etcd,
-    openbao::{self, Seal},
-    process, tools, wait,
-};
+use quorate_test_support::{certificates::Certificates, etcd, openbao, openbao::Seal};
 use serde_json::{Value, json};
 
 use super::{
     Expected, explanation, list,
-    openbao::{shape, start, start_key_service, wait_for_log, write},
+    openbao::{KeyService, shape, start, start_key_service, wait_for_log, write},
     wait_until_ok,
 };
 use crate::advice::{next_steps, wait_until_resolved};
 
-async fn watch_etcd(cluster: &etcd::Cluster, is_read_only: bool) -> Console {
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    ReadOnly,
+    ReadWrite,
+}
+
+async fn watch_etcd(cluster: &etcd::Cluster, mode: Mode) -> Console {
     let seeds = cluster.nodes.iter().map(|node| node.client.clone());
     Console::start_with(
         Kind::Etcd,
         driver(Kind::Etcd, seeds.collect(), ""),
         |settings| {
-            settings.clusters.last_mut().unwrap().registration.read_only = is_read_only;
+            settings.clusters.last_mut().unwrap().registration.read_only = mode == Mode::ReadOnly;
         },
     )
     .await
@@ -34,7 +36,8 @@ async fn watch_etcd(cluster: &etcd::Cluster, is_read_only: bool) -> Console {
 
 /// The names of the members, with the leader first.
 async fn roles(cluster: &etcd::Cluster) -> [&'static str; 3] {
-    let (leader, mut names) = (cluster.settled_leader().await, ["n1", "n2", "n3"]);
+    let leader = cluster.settled_leader().await;
+    let mut names = ["n1", "n2", "n3"];
     names.sort_by_key(|name| *name != leader);
     names
 }
@@ -80,7 +83,7 @@ async fn moved_followers_keep_the_leader_running() {
         ..etcd::Shape::default()
     };
     let mut cluster = etcd::start(shape).await;
-    let console = watch_etcd(&cluster, true).await;
+    let console = watch_etcd(&cluster, Mode::ReadOnly).await;
     let [leader, first, second] = roles(&cluster).await;
     let maintenance = console.request_stop(first, json!({})).await.unwrap();
     cluster.move_peer(first);
@@ -148,7 +151,7 @@ async fn cut_and_repair(version: etcd::Version) {
         ..etcd::Shape::default()
     })
     .await;
-    let console = watch_etcd(&cluster, false).await;
+    let console = watch_etcd(&cluster, Mode::ReadWrite).await;
     let [leader, first, second] = roles(&cluster).await;
     cluster
         .network
@@ -197,7 +200,7 @@ async fn expired_peer_certificates_refuse_stops() {
     for name in names {
         certificates.issue(name, Some(Duration::from_secs(1)));
     }
-    let console = watch_etcd(&cluster, false).await;
+    let console = watch_etcd(&cluster, Mode::ReadWrite).await;
     let [leader, follower, _] = roles(&cluster).await;
     next_steps(&console, "certificate-expires", None, "before you restart").await;
     wait_for_write(&cluster, follower).await;
@@ -231,7 +234,7 @@ async fn forgotten_force_option_refuses_the_restart() {
         };
         cluster.until("the promotion", 60, is_promoted).await;
     }
-    let console = watch_etcd(&cluster, false).await;
+    let console = watch_etcd(&cluster, Mode::ReadWrite).await;
     next_steps(&console, "cannot-restart", None, "Remove the option").await;
     assert_refused(&console, "n1", "--force-new-cluster").await;
 
@@ -249,7 +252,11 @@ async fn forgotten_force_option_refuses_the_restart() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sealed_key_service_refuses_stops() {
-    let (mut service, _, options) = start_key_service().await;
+    let KeyService {
+        node: mut service,
+        seal: options,
+        ..
+    } = start_key_service().await;
     let shape = openbao::Shape {
         options,
         ..shape(3, Seal::Static)
@@ -286,7 +293,11 @@ async fn sealed_key_service_refuses_stops() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn untested_and_hanging_seals_are_named() {
-    let (service, _, options) = start_key_service().await;
+    let KeyService {
+        node: service,
+        seal: options,
+        ..
+    } = start_key_service().await;
     let shape = openbao::Shape {
         options,
         ..shape(3, Seal::Static)
@@ -379,8 +390,10 @@ async fn restart_all_without_issues(console: &Console, mut restart: impl AsyncFn
     wait_until_ok(console).await;
     let before = console.view().await;
     let is_new = |issue: &&Value| {
-        let mut known = list(&before["issues"]).iter();
-        issue["severity"] != "info" && known.all(|old| old["code"] != issue["code"])
+        issue["severity"] != "info"
+            && list(&before["issues"])
+                .iter()
+                .all(|old| old["code"] != issue["code"])
     };
     let restarts = async {
         for (at, name) in ["n1", "n2", "n3"].into_iter().enumerate() {
@@ -404,7 +417,7 @@ async fn restart_all_without_issues(console: &Console, mut restart: impl AsyncFn
             console.end_maintenance(&maintenance).await;
         }
     };
-    let issue = wait::for_some(
+    let new_issue = wait::for_some(
         "the restarts",
         wait::seconds(300).every_ms(200),
         async || {
@@ -416,14 +429,18 @@ async fn restart_all_without_issues(console: &Console, mut restart: impl AsyncFn
     );
     tokio::select! {
         () = restarts => {}
-        issue = issue => panic!("{issue}"),
+        issue = new_issue => panic!("{issue}"),
     }
 }
 
 /// The proxies in front of the Raft ports admit only members.
 #[tokio::test(flavor = "multi_thread")]
 async fn healthy_openbao_gets_no_issue_or_refusal() {
-    let (_service, _, options) = start_key_service().await;
+    let KeyService {
+        node: _service,
+        seal: options,
+        ..
+    } = start_key_service().await;
     let shape = openbao::Shape {
         options,
         ..shape(3, Seal::Static)
@@ -450,7 +467,8 @@ mod needs_namespaces {
     }
 
     async fn restart_behind_firewall() {
-        let (folder, mut machines) = (tempfile::tempdir().unwrap(), Vec::new());
+        let folder = tempfile::tempdir().unwrap();
+        let mut machines = Vec::new();
         for number in 1..=3 {
             machines.push(Machine::create(number).await);
         }
@@ -459,7 +477,8 @@ mod needs_namespaces {
         process::succeed(firewall).await;
         let peers = [0, 1, 2].map(|at| format!("n{}=https://{}:2380", at + 1, machines[at].host));
         let start = |at: usize| {
-            let (host, data) = (&machines[at].host, folder.path().join(at.to_string()));
+            let host = &machines[at].host;
+            let data = folder.path().join(at.to_string());
             let command = format!(
                 "exec {} --name n{} --data-dir {} --initial-cluster {} --peer-auto-tls \
                  --listen-peer-urls https://{host}:2380 --initial-advertise-peer-urls https://{host}:2380 \

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_test_base::{ports, tools, wait};
 use quorate_test_console::console;
 use quorate_test_support::{
     hashicorp_raft::{Nodes, TOKEN},
     openraft::processes::Processes,
-    ports, tools, wait,
 };
 use serde_json::Value;
 
@@ -74,16 +74,16 @@ impl Machines for HashicorpRaft {
             .iter()
             .map(|(name, port)| format!("{name}={port}; "))
             .collect();
-        let (program, data) = (
-            tools::path("hashicorp-raft-node"),
-            self.nodes.data("{name}"),
-        );
+        let program = tools::path("hashicorp-raft-node");
+        let data = self.nodes.data("{name}");
         Setup {
             recover: Some(format!(
                 "{ports}{program:?} recover -id {{name}} -dir {data:?} -raft {{host}}:$(({{name}}))"
             )),
             data_dir: data,
-            machines: names.map(|it| Machine::at(it, self.origin(it))).collect(),
+            machines: names
+                .map(|name| Machine::at(name, self.origin(name)))
+                .collect(),
             ..agent_setup("hashicorp/raft")
         }
     }
@@ -96,7 +96,8 @@ impl Machines for HashicorpRaft {
         for name in self.nodes.running.keys() {
             let status = self.nodes.raft_status(name).await;
             if status["stats"]["state"] == "Leader" {
-                let (leader, voters) = (name.clone(), hashicorp_raft::voters(&status));
+                let leader = name.clone();
+                let voters = hashicorp_raft::voters(&status);
                 return Some(State { leader, voters });
             }
         }
@@ -207,7 +208,9 @@ impl Dragonboat {
     fn voters(&self, group: &Value) -> BTreeMap<String, String> {
         let replicas = group["Membership"]["Nodes"].as_object().unwrap().iter();
         let host = |raft: &Value| self.0.host_at(raft.as_str().unwrap()).to_owned();
-        replicas.map(|(id, it)| (id.clone(), host(it))).collect()
+        replicas
+            .map(|(id, address)| (id.clone(), host(address)))
+            .collect()
     }
 
     /// A host counts as a voter if it votes in any group.
@@ -225,23 +228,24 @@ impl Dragonboat {
 
 impl Machines for Dragonboat {
     fn setup(&self) -> Setup {
-        let (program, data, groups) = (
-            tools::path("dragonboat-node"),
-            self.0.data("{name}"),
-            self.1,
-        );
+        let program = tools::path("dragonboat-node");
+        let data = self.0.data("{name}");
+        let groups = self.1;
         Setup {
             recover: Some(format!(
                 "{program:?} recover --name {{name}} --dir {data:?} --raft {{host}}:2380 --groups {groups}"
             )),
             data_dir: data,
-            machines: HOSTS.map(|it| Machine::at(it, self.0.origin(it))).into(),
+            machines: HOSTS
+                .map(|host| Machine::at(host, self.0.origin(host)))
+                .into(),
             ..agent_setup("Dragonboat")
         }
     }
 
     fn writer(&self) -> Writer {
-        let (http, groups) = (console::client(), self.1);
+        let http = console::client();
+        let groups = self.1;
         Box::new(move |origin: &str, number: usize| {
             let shard = number % groups + 1;
             http.get(format!("{origin}/switches/write?shard={shard}"))

@@ -1,11 +1,12 @@
 //! etcd with its default timings.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use quorate_test_base::{tools, wait};
 use quorate_test_console::console;
 use quorate_test_support::{
     certificates::Certificates,
-    etcd::{self, Cluster, Process, Shape, Version},
-    tools, wait,
+    etcd,
+    etcd::{Cluster, Process, Shape, Version},
 };
 use serde_json::json;
 use tokio::net::TcpStream;
@@ -80,8 +81,11 @@ impl Etcd {
 
     /// `None` for a name that a plan has chosen for a machine that has not run yet.
     fn process(&mut self, name: &str) -> Option<&mut Process> {
-        let mut nodes = self.cluster.nodes.iter_mut();
-        nodes.find(|it| it.name == name).map(|it| &mut it.process)
+        self.cluster
+            .nodes
+            .iter_mut()
+            .find(|node| node.name == name)
+            .map(|node| &mut node.process)
     }
 
     /// The member that has just started may have been restored.
@@ -118,9 +122,9 @@ impl Machines for Etcd {
             origin: node.client.clone(),
             address: node.peer.clone(),
         });
-        let options = self.certificates.as_ref().map(|it| {
+        let options = self.certificates.as_ref().map(|folder| {
             let [authority, password] =
-                ["authority.pem", "password"].map(|name| it.path().join(name));
+                ["authority.pem", "password"].map(|name| folder.path().join(name));
             format!("ca_file = {authority:?}\nusername = \"root\"\npassword_file = {password:?}")
         });
         let tool = match self.installed {
@@ -144,7 +148,8 @@ impl Machines for Etcd {
 
     fn writer(&self) -> Writer {
         let http = console::client_builder().tls_danger_accept_invalid_certs(true);
-        let (http, root) = (http.build().unwrap(), self.cluster.root.clone());
+        let http = http.build().unwrap();
+        let root = self.cluster.root.clone();
         Box::new(move |origin: &str, number: usize| {
             let body = json!({ "key": key(number), "value": "eA==" });
             let request = http.post(format!("{origin}/v3/kv/put")).json(&body);
@@ -158,8 +163,8 @@ impl Machines for Etcd {
     async fn state(&self) -> Option<State> {
         let leader = self.cluster.leader().await?;
         let members = self.cluster.members(&leader).await.into_iter();
-        let voters = members.filter(|(_, _, is_learner)| !is_learner);
-        let voters = voters.map(|(_, name, _)| name).collect();
+        let voters = members.filter(|member| !member.is_learner);
+        let voters = voters.map(|member| member.name).collect();
         Some(State { leader, voters })
     }
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use axum::Router;
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 use tempfile::TempDir;
 use tokio::{
     net::TcpListener,

@@ -1,9 +1,7 @@
 //! etcd as kubeadm runs it. The client writes objects through a Kubernetes API server, which never restarts.
 
-use quorate_test_support::{
-    kubeadm::{self, ControlPlane},
-    tools,
-};
+use quorate_test_base::tools;
+use quorate_test_support::{kubeadm, kubeadm::ControlPlane};
 
 use super::{Machine, Machines, Setup, State, Writer, etcd::wait_for_port};
 
@@ -23,8 +21,11 @@ impl Kubeadm {
     }
 
     fn machine(&mut self, name: &str) -> &mut kubeadm::Machine {
-        let mut machines = self.plane.machines.iter_mut();
-        machines.find(|it| it.name == name).expect(name)
+        self.plane
+            .machines
+            .iter_mut()
+            .find(|machine| machine.name == name)
+            .expect(name)
     }
 }
 
@@ -34,12 +35,13 @@ fn object(number: usize) -> String {
 
 impl Machines for Kubeadm {
     fn setup(&self) -> Setup {
-        let machines = self.plane.machines.iter().map(|it| Machine {
-            name: it.name.clone(),
-            origin: it.client.clone(),
-            address: it.peer.clone(),
+        let machines = self.plane.machines.iter().map(|machine| Machine {
+            name: machine.name.clone(),
+            origin: machine.client.clone(),
+            address: machine.peer.clone(),
         });
-        let (authority, (certificate, key)) = (self.plane.path("ca.crt"), &self.identity);
+        let authority = self.plane.path("ca.crt");
+        let (certificate, key) = &self.identity;
         Setup {
             backend: "etcd under Kubernetes",
             kind: "etcd",

@@ -2,11 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_test_base::tools;
 use quorate_test_console::console;
-use quorate_test_support::{
-    openbao::{Cluster, Seal, Shape},
-    tools,
-};
+use quorate_test_support::openbao::{Cluster, NodeIds, Seal, Shape};
 use serde_json::json;
 
 use super::{Machine, Machines, Setup, State, Writer, count_missing};
@@ -59,7 +57,11 @@ impl Openbao {
         let (status, text) = cluster.put(&leader, "sys/mounts/plans", store).await;
         assert_eq!(status, 204, "{text}");
         // On real machines the path is the same everywhere. Here it contains the member's name.
-        for node in cluster.nodes.iter().filter(|_| cluster.shape.random_ids) {
+        for node in cluster
+            .nodes
+            .iter()
+            .filter(|_| cluster.shape.node_ids == NodeIds::Random)
+        {
             let by_id = folder(&cluster).join(node.raft_id());
             std::os::unix::fs::symlink(node.data_dir(), by_id).unwrap();
         }
@@ -76,7 +78,8 @@ impl Openbao {
     /// Runs the real program. It asks for an unseal key only on a terminal, so this runs such a command once
     /// for each key. There is no default address: a command must name its node.
     fn script(&self) -> String {
-        let (program, keys) = (&self.installed, self.cluster.unseal_keys().join(" "));
+        let program = &self.installed;
+        let keys = self.cluster.unseal_keys().join(" ");
         format!(
             "for last; do :; done\n\
              case \"$2 $last\" in 'unseal unseal' | 'unseal -'*)\n\
@@ -113,7 +116,8 @@ impl Machines for Openbao {
     }
 
     fn writer(&self) -> Writer {
-        let (http, token) = (console::client(), self.cluster.root.clone());
+        let http = console::client();
+        let token = self.cluster.root.clone();
         Box::new(move |origin: &str, number: usize| {
             let request = http.put(format!("{origin}/v1/plans/key-{number}"));
             let request = request.header("X-Vault-Token", &token);

@@ -3,9 +3,10 @@
 use std::{collections::BTreeSet, fs};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use quorate_test_base::{tools, wait};
 use quorate_test_support::{
-    etcd::{self, Cluster, Restore, Shape},
-    tools, wait,
+    etcd,
+    etcd::{Cluster, Restore, Shape},
 };
 use serde_json::{Value, json};
 
@@ -36,7 +37,7 @@ fn endpoint<'a>(cluster: &'a Cluster, name: &str) -> [(&'static str, &'a str); 1
 }
 
 async fn write(cluster: &Cluster, name: &str, key: &str) {
-    let is_stored = async |it: &Cluster| it.put(name, key, 10).await.0 == 200;
+    let is_stored = async |cluster: &Cluster| cluster.put(name, key, 10).await.0 == 200;
     cluster.until("a write is accepted", 30, is_stored).await;
 }
 
@@ -97,8 +98,8 @@ async fn restore(cluster: &mut Cluster, shell: &Shell, snapshot: &str, option: &
     for name in NAMES {
         cluster.restart(name);
     }
-    let agree = async |it: &Cluster| {
-        let hashes = compare(it, shell);
+    let agree = async |cluster: &Cluster| {
+        let hashes = compare(cluster, shell);
         hashes.len() == 3 && hashes.iter().all(|hash| *hash == hashes[0])
     };
     cluster.until("three hashes are equal", 60, agree).await;
@@ -130,8 +131,8 @@ async fn lose_quorum(cluster: &mut Cluster) -> (String, Value) {
         cluster.node_mut(name).process.kill();
         fs::remove_dir_all(cluster.dir().join(name)).unwrap();
     }
-    let is_alone = async |it: &Cluster| {
-        let status = it.status(&survivor).await;
+    let is_alone = async |cluster: &Cluster| {
+        let status = cluster.status(&survivor).await;
         status.is_some_and(|status| status["leader"].is_null())
     };
     cluster.until("it has no leader", 30, is_alone).await;
@@ -179,12 +180,13 @@ async fn documented_steps_recover_stopped_etcd_survivor() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documented_steps_recover_etcd_learner() {
-    let ([status, _], [copy]) = (ETCD_SURVIVOR.blocks(), ETCD_STOPPED_SURVIVOR.blocks());
+    let [status, _] = ETCD_SURVIVOR.blocks();
+    let [copy] = ETCD_STOPPED_SURVIVOR.blocks();
     let (mut cluster, shell) = start().await;
     let id = cluster.add_learner("n4").await;
     let before = read_all(&cluster, "n1").await;
-    let is_in_sync = async |it: &Cluster| {
-        let status = it.status("n4").await;
+    let is_in_sync = async |cluster: &Cluster| {
+        let status = cluster.status("n4").await;
         status.is_some_and(|status| revision(&status) == revision(&before))
     };
     cluster.until("it has the key", 30, is_in_sync).await;

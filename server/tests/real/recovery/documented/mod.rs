@@ -40,7 +40,7 @@ impl<const N: usize> Section<N> {
         let section = DOCUMENT.split_once(&format!("# {heading}\n"));
         let section = section.expect(heading).1.split("\n##").next().unwrap();
         let blocks = section.split("```sh\n").skip(1);
-        let blocks = blocks.map(|it| it.split_once("```").unwrap().0.trim());
+        let blocks = blocks.map(|block| block.split_once("```").unwrap().0.trim());
         blocks.collect::<Vec<_>>().try_into().expect(heading)
     }
 }

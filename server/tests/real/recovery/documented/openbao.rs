@@ -2,10 +2,8 @@
 
 use std::{fs, process::Output};
 
-use quorate_test_support::{
-    openbao::{Cluster, Seal, Shape},
-    tools, wait,
-};
+use quorate_test_base::{tools, wait};
+use quorate_test_support::openbao::{Cluster, Seal, Shape};
 use serde_json::{Value, json};
 
 use super::{
@@ -65,16 +63,17 @@ async fn write(cluster: &Cluster, value: &str) {
 
 /// Waits until the node returns this value to the root token of the original cluster.
 async fn wait_for_value(cluster: &Cluster, id: &str, value: &str) {
-    let has_it = async |it: &Cluster| it.get(id, SECRET).await.1["data"]["value"] == value;
+    let has_value =
+        async |cluster: &Cluster| cluster.get(id, SECRET).await.1["data"]["value"] == value;
     let what = format!("{id} has the value {value}");
-    cluster.until(&what, 60, has_it).await;
+    cluster.until(&what, 60, has_value).await;
 }
 
 /// Exactly these nodes vote, all have this value, and they replicate a new one.
 async fn assert_recovered<const N: usize>(cluster: &Cluster, ids: [&str; N], value: &str) {
     let voters = ids.map(|id| (id.to_owned(), true));
-    let all_vote = async |it: &Cluster| {
-        let mut members = it.members(&leader(it).await).await;
+    let all_vote = async |cluster: &Cluster| {
+        let mut members = cluster.members(&leader(cluster).await).await;
         members.sort();
         members == voters
     };
@@ -110,7 +109,12 @@ async fn join(cluster: &Cluster, shell: &Shell, id: &str, leader: &str) {
     if cluster.shape.seal == Seal::Shamir {
         cluster.unseal(id).await;
     }
-    let votes = async |it: &Cluster| it.members(leader).await.contains(&(id.to_owned(), true));
+    let votes = async |cluster: &Cluster| {
+        cluster
+            .members(leader)
+            .await
+            .contains(&(id.to_owned(), true))
+    };
     cluster.until("the node votes", 60, votes).await;
 }
 
@@ -126,7 +130,8 @@ async fn recover(cluster: &mut Cluster, shell: &Shell, survivor: &str) {
     let [_, example, commands, list] = OPENBAO_SURVIVOR.blocks();
     cluster.node_mut(survivor).stop().await;
     let node = cluster.node(survivor);
-    let (address, data) = (node.cluster.clone(), node.data_dir().to_owned());
+    let address = node.cluster.clone();
+    let data = node.data_dir().to_owned();
     let values = [
         ("NODE_ID", survivor),
         ("CLUSTER_ADDRESS", address.as_str()),
@@ -166,7 +171,7 @@ async fn recover_after_loss_of_quorum(shape: Shape) {
     let survivor = IDS.into_iter().find(|id| *id != leader).unwrap();
     let written = index(&cluster, &shell, &leader);
     assert!(written > 0);
-    let is_in_sync = async |it: &Cluster| index(it, &shell, survivor) >= written;
+    let is_in_sync = async |cluster: &Cluster| index(cluster, &shell, survivor) >= written;
     cluster.until("it has the secret", 30, is_in_sync).await;
     for id in IDS.into_iter().filter(|id| *id != survivor) {
         cluster.node_mut(id).kill();
@@ -195,7 +200,7 @@ async fn documented_steps_recover_openbao_learner() {
     };
     let (mut cluster, shell) = start(with_learner).await;
     let written = index(&cluster, &shell, &leader(&cluster).await);
-    let is_in_sync = async |it: &Cluster| index(it, &shell, "n4") >= written;
+    let is_in_sync = async |cluster: &Cluster| index(cluster, &shell, "n4") >= written;
     cluster.until("it has the secret", 30, is_in_sync).await;
     for id in IDS {
         cluster.node_mut(id).kill();
@@ -284,7 +289,7 @@ async fn initialize(cluster: &Cluster, shell: &Shell, id: &str) -> String {
             shell.run("bao operator unseal \"$KEY\"", &[address, key]);
         }
     }
-    let leads = async |it: &Cluster| it.health(id).await == Some(200);
+    let leads = async |cluster: &Cluster| cluster.health(id).await == Some(200);
     cluster.until("the new node leads", 90, leads).await;
     printed["root_token"].as_str().unwrap().to_owned()
 }
@@ -303,7 +308,8 @@ async fn restore_after_loss_of_all_machines(shape: Shape) {
     shell.run(restore, &temporary);
 
     // Steps 4 and 5.
-    let is_restored = async |it: &Cluster| it.node("r1").log().contains("restored user snapshot");
+    let is_restored =
+        async |cluster: &Cluster| cluster.node("r1").log().contains("restored user snapshot");
     cluster.until("the log has the line", 60, is_restored).await;
     cluster.node_mut("r1").stop().await;
     cluster.start_unsealed("r1").await;

@@ -31,7 +31,8 @@ async fn recover(admin: &mut Administrator<Etcd>, command: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documented_commands_start_both_kinds_of_recovery() {
-    let ([from_survivor], [from_snapshot]) = (WITH_QUORATE.blocks(), CHOOSE_SOURCE.blocks());
+    let [from_survivor] = WITH_QUORATE.blocks();
+    let [from_snapshot] = CHOOSE_SOURCE.blocks();
     let (preview, from_survivor) = from_survivor.split_once('\n').unwrap();
     let mut admin = start(Etcd::shape()).await;
     let survivor = admin.lose_majority().await;
@@ -49,7 +50,8 @@ async fn documented_commands_start_both_kinds_of_recovery() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documented_commands_need_no_server() {
-    let ([print_runbook], [print_steps]) = (RUNBOOK.blocks(), WITHOUT_SERVER.blocks());
+    let [print_runbook] = RUNBOOK.blocks();
+    let [print_steps] = WITHOUT_SERVER.blocks();
     let mut admin = start(Etcd::shape()).await;
     run(&mut admin, print_runbook).await;
     let runbook = run(&mut admin, "cat runbook.txt").await;
@@ -59,10 +61,8 @@ async fn documented_commands_need_no_server() {
     let survivor = admin.lose_majority().await;
     admin.site.program.kill();
     // Only the snapshot's manifest has the address of the survivor.
-    let (file, seed) = (
-        admin.site.program.path("quorate.toml"),
-        &admin.etcd().node(&survivor).client,
-    );
+    let file = admin.site.program.path("quorate.toml");
+    let seed = &admin.etcd().node(&survivor).client;
     let configuration = fs::read_to_string(&file).unwrap();
     fs::write(&file, configuration.replace(seed, "http://127.0.0.1:1")).unwrap();
     fs::remove_dir_all(admin.site.program.path("data")).unwrap();

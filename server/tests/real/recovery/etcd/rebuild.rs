@@ -2,8 +2,9 @@
 
 use std::{fs, time::Duration};
 
+use quorate_test_base::wait;
 use quorate_test_console::console;
-use quorate_test_support::{etcd::Cluster, wait};
+use quorate_test_support::etcd::Cluster;
 use serde_json::{Value, json};
 
 use super::{secured, start};
@@ -36,7 +37,10 @@ async fn restore_without(admin: &mut Administrator<Etcd>, prefixes: &[&str]) {
         let (_, script) = admin.take_over_rewrite().await;
         let mut edited = String::new();
         for line in script.lines() {
-            if !prefixes.iter().any(|it| line.trim().starts_with(it)) {
+            if !prefixes
+                .iter()
+                .any(|prefix| line.trim().starts_with(prefix))
+            {
                 edited += &format!("{line}\n");
             } else if !line.ends_with('\\') {
                 // The command ends here.
@@ -173,8 +177,11 @@ async fn r19_new_ids_cause_no_alarm_and_no_question() {
 
     let restored = admin.plan["recovery"]["source"].clone();
     let is_held = |snapshots: &Value| {
-        let mut items = snapshots["items"].as_array().unwrap().iter();
-        items.any(|it| it["id"] == restored && it["held"] == true)
+        snapshots["items"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .any(|snapshot| snapshot["id"] == restored && snapshot["held"] == true)
     };
     let snapshots = || admin.site.get("/snapshots");
     wait::for_value("the earlier snapshot is held", 30, snapshots, is_held).await;
@@ -196,7 +203,8 @@ async fn restore_into_a_wrong_directory_is_no_success() {
     admin.follow_to_end("succeeded").await;
     admin.write().await;
     let goal = recovery(json!({ "from_snapshot": admin.plan["from_snapshot"] }));
-    let (right, wrong) = ("/{name}\"", "/{name}/..\"");
+    let right = "/{name}\"";
+    let wrong = "/{name}/..\"";
     admin.configure(right, wrong).await;
     admin.site.wait_until_healthy().await;
     admin.site.hooks.stopped.clear();

@@ -1,9 +1,7 @@
 //! Mistakes and complications in a recovery from a surviving member.
 
-use quorate_test_support::{
-    etcd::{Cluster, Shape},
-    wait,
-};
+use quorate_test_base::wait;
+use quorate_test_support::etcd::{Cluster, Shape};
 use serde_json::{Value, json};
 
 use super::start;
@@ -15,12 +13,16 @@ use crate::{
 const VOTERS: [&str; 3] = ["n1", "n2", "n3"];
 
 fn others(name: &str) -> Vec<&'static str> {
-    VOTERS.into_iter().filter(|it| *it != name).collect()
+    VOTERS.into_iter().filter(|voter| *voter != name).collect()
 }
 
 fn source<'a>(options: &'a Value, name: &str) -> &'a Value {
-    let mut sources = options["sources"].as_array().unwrap().iter();
-    sources.find(|it| it["name"] == name).expect(name)
+    options["sources"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|source| source["name"] == name)
+        .expect(name)
 }
 
 /// Starts retired members with the data that the plan has moved aside.
@@ -30,8 +32,8 @@ async fn bring_back(admin: &mut Administrator<Etcd>, names: &[&str]) {
         let script = format!("mv {data}.before-recovery.*/member {data} && machine start {name}");
         admin.site.hooks.run(&script).await;
     }
-    let have_leader = async |it: &Cluster| {
-        let status = it.status(names[0]).await;
+    let have_leader = async |cluster: &Cluster| {
+        let status = cluster.status(names[0]).await;
         status.is_some_and(|status| status["leader"].is_string())
     };
     let cluster = admin.etcd();
@@ -45,7 +47,7 @@ async fn restarted_survivor_is_used_only_by_name() {
     admin.machines().stop(&survivor).await;
     admin.machines().start(&survivor).await;
     let options = || admin.site.get("/clusters/real/recovery");
-    let is_silent = |it: &Value| source(it, &survivor)["is_available"] == false;
+    let is_silent = |options: &Value| source(options, &survivor)["is_available"] == false;
     wait::for_value("it does not respond", 60, options, is_silent).await;
     assert_eq!(admin.etcd().status(&survivor).await, None);
 
@@ -72,10 +74,9 @@ async fn r02_returning_voters_block_success_and_are_critical_afterwards() {
 
     bring_back(&mut admin, &lost).await;
     let reports_them = |view: &Value| {
-        let mut issues = view["issues"].as_array().unwrap().iter();
-        issues.any(|it| {
-            it["severity"] == "critical"
-                && (it["code"] == "former-voter-running" || it["code"] == "cluster-split")
+        view["issues"].as_array().unwrap().iter().any(|issue| {
+            issue["severity"] == "critical"
+                && (issue["code"] == "former-voter-running" || issue["code"] == "cluster-split")
         })
     };
     let view = || admin.site.get("/clusters/real");
@@ -99,9 +100,9 @@ async fn r03_learner_in_sync_ranks_above_voter_with_lag() {
     admin.wait_for_loss().await;
 
     let read = || admin.site.get("/clusters/real/recovery");
-    let has_noticed = |it: &Value| {
-        let is_gone = |name: &&str| source(it, name)["is_available"] == false;
-        others(&stale).iter().all(is_gone) && source(it, &stale)["is_available"] == true
+    let has_noticed = |options: &Value| {
+        let is_gone = |name: &&str| source(options, name)["is_available"] == false;
+        others(&stale).iter().all(is_gone) && source(options, &stale)["is_available"] == true
     };
     let options = wait::for_value("only two respond", 60, read, has_noticed).await;
     assert_eq!(options["sources"][0]["name"], "n4", "{options:#}");
@@ -145,8 +146,12 @@ async fn r18_restored_alarm_is_disarmed() {
     admin.wait_for_loss().await;
 
     admin.recover(json!({})).await;
-    let mut steps = admin.plan["steps"].as_array().unwrap().iter();
-    let disarm = steps.find(|step| name_of(step) == "disarm").unwrap();
+    let disarm = admin.plan["steps"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|step| name_of(step) == "disarm")
+        .unwrap();
     assert!(disarm["change"].is_string(), "{disarm:#}");
 }
 
@@ -223,9 +228,10 @@ async fn renamed_members_reach_no_other_directory_and_no_shell() {
             (replace, "start_member"),
         ] {
             let preview = admin.preview(goal).await;
-            let mut steps = preview["steps"].as_array().unwrap().iter();
-            let step = steps
-                .find(|step| name_of(step) == task && (task != "retire" || step["member"] == name));
+            let step =
+                preview["steps"].as_array().unwrap().iter().find(|step| {
+                    name_of(step) == task && (task != "retire" || step["member"] == name)
+                });
             let result = admin
                 .site
                 .hooks

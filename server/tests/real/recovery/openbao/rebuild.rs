@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use quorate_test_support::{openbao::Seal, wait};
+use quorate_test_base::wait;
+use quorate_test_support::openbao::Seal;
 use serde_json::{Value, json};
 
 use super::{assert_mentions, start, warnings};
@@ -63,18 +64,18 @@ async fn r09_r19_cluster_is_rebuilt_at_a_new_address_and_keeps_its_history() {
     admin.recover(options).await;
     assert_eq!(admin.site.state().await.voters, ["n4"]);
 
-    let history = admin.site.get("/activity?cluster=real&limit=1000").await;
-    let events = history["items"].as_array().unwrap();
-    let is_earlier = |it: &Value| {
-        it["cluster"] == "real" && it["at"].as_str() < admin.plan["created_at"].as_str()
+    let activity = admin.site.get("/activity?cluster=real&limit=1000").await;
+    let events = activity["items"].as_array().unwrap();
+    let is_earlier = |item: &Value| {
+        item["cluster"] == "real" && item["at"].as_str() < admin.plan["created_at"].as_str()
     };
-    assert!(events.iter().any(is_earlier), "{history:#}");
-    let is_alarm = |it: &Value| {
-        let title = it["title"].as_str().unwrap();
+    assert!(events.iter().any(is_earlier), "{activity:#}");
+    let is_alarm = |item: &Value| {
+        let title = item["title"].as_str().unwrap();
         (title.contains("A different cluster responds") || title.contains("The data went back"))
-            && it["tone"] == "critical"
+            && item["tone"] == "critical"
     };
-    assert!(!events.iter().any(is_alarm), "{history:#}");
+    assert!(!events.iter().any(is_alarm), "{activity:#}");
     admin.site.get(&format!("/snapshots/{snapshot}")).await;
     admin.grow().await;
 }
@@ -86,7 +87,7 @@ async fn cluster_is_rebuilt_without_the_server_and_its_data() {
     admin.site.program.kill();
     admin.destroy_machines();
     let [data, config, file] =
-        ["data", "quorate.toml", "plan.json"].map(|it| admin.site.program.path(it));
+        ["data", "quorate.toml", "plan.json"].map(|name| admin.site.program.path(name));
     fs::remove_dir_all(&data).unwrap();
 
     let print =

@@ -1,20 +1,20 @@
 //! Emptied nodes start again at once, like pods, and join the recovered leader by `retry_join`.
 
-use quorate_test_support::{
-    openbao::{Seal, Shape},
-    tools, wait,
-};
-use serde_json::json;
+use quorate_database::query_scalar;
+use quorate_model::{Plan, PlanStep, RecoveryStep, Task};
+use quorate_test_base::{stored::Part, tools, wait};
+use quorate_test_support::openbao::{NodeIds, Seal, Shape};
+use serde_json::{Value, json};
 
 use crate::{
     plans::machines::{Machines as _, Openbao},
-    recovery::follow::{Administrator, Backups, name_of, recovery},
+    recovery::follow::{Administrator, Backups, recovery},
 };
 
-async fn start(program: &'static str, seal: Seal, random_ids: bool) -> Administrator<Openbao> {
+async fn start(program: &'static str, seal: Seal, node_ids: NodeIds) -> Administrator<Openbao> {
     let shape = Shape {
         seal,
-        random_ids,
+        node_ids,
         ..Shape::default()
     };
     Administrator::start(
@@ -52,10 +52,38 @@ impl Administrator<Openbao> {
         .await;
     }
 
+    /// The plan with the attempts of its steps, which REST does not show.
+    async fn stored_plan(&self) -> Plan {
+        let mut connection = Part::Store
+            .connect(self.site.program.path("data").as_ref())
+            .await;
+        let document = query_scalar::<String>("SELECT document FROM plans WHERE id = ?")
+            .bind(self.plan["id"].as_str().unwrap())
+            .fetch_one(&mut connection)
+            .await
+            .unwrap();
+        connection.close().await.unwrap();
+        let mut document: Value = serde_json::from_str(&document).unwrap();
+        serde_json::from_value(document["data"].take()).unwrap()
+    }
+
     async fn finish_at_full_size(&mut self) {
         self.follow_to_end("succeeded").await;
-        let mut steps = self.plan["steps"].as_array().unwrap().iter();
-        if steps.any(|step| name_of(step) == "retire" && step["attempt"] != 0) {
+        let is_retirement = |step: &PlanStep| {
+            matches!(
+                step.task,
+                Task::Recover {
+                    step: RecoveryStep::Retire,
+                    ..
+                }
+            )
+        };
+        let plan = self.stored_plan().await;
+        if plan
+            .steps
+            .iter()
+            .any(|step| is_retirement(step) && step.attempt != 0)
+        {
             self.fail("a node that has joined was emptied again");
         }
         self.check_recovered().await;
@@ -70,8 +98,8 @@ impl Administrator<Openbao> {
     }
 }
 
-async fn recover_to_full_size(program: &'static str, seal: Seal, random_ids: bool) {
-    let mut admin = start(program, seal, random_ids).await;
+async fn recover_to_full_size(program: &'static str, seal: Seal, node_ids: NodeIds) {
+    let mut admin = start(program, seal, node_ids).await;
     admin.lose_majority().await;
     admin.submit(recovery(json!({}))).await;
     admin.retire_and_restart().await;
@@ -88,32 +116,32 @@ async fn recover_to_full_size(program: &'static str, seal: Seal, random_ids: boo
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shamir_with_fixed_ids_recovers_to_full_size() {
-    recover_to_full_size("bao", Seal::Shamir, false).await;
+    recover_to_full_size("bao", Seal::Shamir, NodeIds::Fixed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shamir_with_random_ids_recovers_to_full_size() {
-    recover_to_full_size("bao", Seal::Shamir, true).await;
+    recover_to_full_size("bao", Seal::Shamir, NodeIds::Random).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn auto_unseal_with_fixed_ids_recovers_to_full_size() {
-    recover_to_full_size("bao", Seal::Static, false).await;
+    recover_to_full_size("bao", Seal::Static, NodeIds::Fixed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn auto_unseal_with_random_ids_recovers_to_full_size() {
-    recover_to_full_size("bao", Seal::Static, true).await;
+    recover_to_full_size("bao", Seal::Static, NodeIds::Random).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn vault_recovers_to_full_size() {
-    recover_to_full_size("vault", Seal::Shamir, false).await;
+    recover_to_full_size("vault", Seal::Shamir, NodeIds::Fixed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_join_a_rebuilt_node_after_its_restart() {
-    let mut admin = start("bao", Seal::Static, false).await;
+    let mut admin = start("bao", Seal::Static, NodeIds::Fixed).await;
     admin.write_past_snapshot().await;
     admin.lose_all_machines().await;
     admin
@@ -129,7 +157,7 @@ async fn nodes_join_a_rebuilt_node_after_its_restart() {
 
 /// Rebuilds the cluster on `n1`. The `early` nodes vote in its temporary cluster before the snapshot is loaded.
 async fn rebuild_with_early_voters(early: &[&str]) {
-    let mut admin = start("bao", Seal::Static, false).await;
+    let mut admin = start("bao", Seal::Static, NodeIds::Fixed).await;
     admin.write_past_snapshot().await;
     admin.lose_all_machines().await;
     admin

@@ -23,7 +23,7 @@ async fn r05_restore_reaches_only_the_leader_despite_a_load_balancer() {
     let mut machines = Openbao::for_recovery("bao", Seal::Static).await;
     let cluster = &mut machines.cluster;
     let spares = cluster.nodes.split_off(3);
-    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|it| it.api.clone())).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|node| node.api.clone())).await;
     cluster.advertise(&balancer.address).await;
     cluster.nodes.extend(spares);
     // The first seed is a standby.
@@ -114,10 +114,8 @@ async fn r07_r12_encrypted_snapshot_is_uploaded_and_a_later_learner_keeps_its_ro
 #[tokio::test(flavor = "multi_thread")]
 async fn r10_r11_restore_warns_of_tokens_and_accepts_another_one() {
     let mut admin = start(Seal::Shamir, Backups::Plain).await;
-    let (leader, old) = (
-        admin.site.state().await.leader,
-        admin.cluster().operator.clone(),
-    );
+    let leader = admin.site.state().await.leader;
+    let old = admin.cluster().operator.clone();
     let snapshot = admin.write_past_snapshot().await;
     let warned_before = warnings(&admin.preview(from_snapshot(&snapshot)).await);
     assert_mentions(&warned_before, "revoked");

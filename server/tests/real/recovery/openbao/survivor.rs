@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use quorate_test_support::{openbao::Seal, wait};
+use quorate_test_base::wait;
+use quorate_test_support::openbao::Seal;
 use serde_json::{Value, json};
 
 use super::{AUTOPILOT_ROUNDS, assert_mentions, start, step_down};
@@ -17,7 +18,10 @@ use crate::{
 const VOTERS: [&str; 3] = ["n1", "n2", "n3"];
 
 fn others(survivor: &str) -> Vec<&'static str> {
-    VOTERS.into_iter().filter(|it| *it != survivor).collect()
+    VOTERS
+        .into_iter()
+        .filter(|voter| *voter != survivor)
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,7 +42,8 @@ async fn r01_cluster_that_can_heal_is_not_recovered() {
         admin.machines().start(name).await;
     }
     let options = || admin.site.get("/clusters/real/recovery");
-    let offers_unseal = |it: &Value| it["remedies"].to_string().contains("operator unseal");
+    let offers_unseal =
+        |options: &Value| options["remedies"].to_string().contains("operator unseal");
     wait::for_value("unsealing is offered", 60, options, offers_unseal).await;
     assert_mentions(&admin.refusal(goal.clone()).await["checks"], "seal");
 
@@ -48,7 +53,10 @@ async fn r01_cluster_that_can_heal_is_not_recovered() {
     }
     let are_down = |view: &Value| {
         let members = view["members"].as_array().unwrap().iter();
-        members.filter(|it| it["state"] == "unreachable").count() == 2
+        members
+            .filter(|member| member["state"] == "unreachable")
+            .count()
+            == 2
     };
     let program = &admin.site.program;
     program
@@ -100,8 +108,8 @@ async fn r02_returning_voters_block_success_and_are_critical_afterwards() {
     }
     let reports_both = |view: &Value| {
         let issues = view["issues"].as_array().unwrap().iter();
-        let critical = issues.filter(|it| it["severity"] == "critical");
-        let texts: String = critical.map(|it| it["text"].to_string()).collect();
+        let critical = issues.filter(|issue| issue["severity"] == "critical");
+        let texts: String = critical.map(|issue| issue["text"].to_string()).collect();
         lost.iter().all(|name| texts.contains(*name))
     };
     let view = || admin.site.get("/clusters/real");
@@ -120,15 +128,23 @@ async fn r02_r03_newest_survivor_is_chosen_and_the_other_must_stop() {
     admin.cluster().start_unsealed(stale).await;
 
     let source = |options: &Value, name: &str| {
-        let mut sources = options["sources"].as_array().unwrap().iter();
-        sources.find(|it| it["id"] == name).unwrap().clone()
+        options["sources"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|source| source["id"] == name)
+            .unwrap()
+            .clone()
     };
     let options = || admin.site.get("/clusters/real/recovery");
-    let has_both = |it: &Value| source(it, stale)["is_available"] == true;
+    let has_both = |options: &Value| source(options, stale)["is_available"] == true;
     let options = wait::for_value("the voter responds", 60, options, has_both).await;
     let sources = options["sources"].as_array().unwrap();
     assert_eq!(sources[0]["id"], learner, "{options:#}");
-    let snapshot = sources.iter().find(|it| it["kind"] == "snapshot").unwrap();
+    let snapshot = sources
+        .iter()
+        .find(|source| source["kind"] == "snapshot")
+        .unwrap();
     for older in [&source(&options, stale), snapshot] {
         assert!(older["loses_entries"].as_u64() >= Some(6), "{older:#}");
     }
@@ -138,9 +154,12 @@ async fn r02_r03_newest_survivor_is_chosen_and_the_other_must_stop() {
 
     admin.submit(recovery(json!({}))).await;
     let retires_it = |plan: &Value| {
-        let mut steps = plan["steps"].as_array().unwrap().iter();
         waits_at(plan, "retire")
-            && steps.any(|it| it["state"] == "current" && it["member"] == stale)
+            && plan["steps"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .any(|step| step["state"] == "current" && step["member"] == stale)
     };
     admin.follow_until(retires_it).await;
     let (status, response) = admin.site.confirm(&admin.plan).await;

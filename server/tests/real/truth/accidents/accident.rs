@@ -78,7 +78,8 @@ impl Accident {
 
     /// Returns a change that is fatal only after this accident, if there is one.
     pub async fn stage<S: AccidentSubject>(self, subject: &mut S, roles: Roles) -> Option<Value> {
-        let (leader, [first, second]) = (roles.leader, roles.followers);
+        let leader = roles.leader;
+        let [first, second] = roles.followers;
         let faults = match self {
             Self::TwoKilled => vec![(leader, Fault::Kill), (first, Fault::Kill)],
             // A partition needs all members running.

@@ -59,7 +59,7 @@ const INSPECTIONS: &[&str] = &[
 pub fn first_issue(view: &Value) -> Option<&Value> {
     let mut issues = view["issues"].as_array().unwrap().iter();
     // raftadmin has this one on every day.
-    let first = issues.find(|it| it["code"] != "no-authentication")?;
+    let first = issues.find(|issue| issue["code"] != "no-authentication")?;
     (view["verdict"] != "ok" && first["next_steps"][0].is_object()).then_some(first)
 }
 
@@ -79,8 +79,8 @@ pub fn interpret(issue: &Value, view: &Value, voters: &[String]) -> Option<Instr
             None if text.starts_with(pattern) => issue["member"].as_str()?,
             None => return None,
         };
-        let members = names.split(", ").flat_map(|it| it.split(" and "));
-        let members = members.flat_map(|it| it.split(" or "));
+        let members = names.split(", ").flat_map(|part| part.split(" and "));
+        let members = members.flat_map(|part| part.split(" or "));
         let members = members.map(|name| member(name, view, voters));
         let mut members = members.collect::<Option<Vec<usize>>>()?;
         if names.contains(" or ") {
@@ -95,8 +95,10 @@ fn member(name: &str, view: &Value, voters: &[String]) -> Option<usize> {
     let named = view["members"]
         .as_array()?
         .iter()
-        .find(|it| it["name"] == name);
-    let id = named.and_then(|it| it["id"].as_str()).unwrap_or(name);
+        .find(|member| member["name"] == name);
+    let id = named
+        .and_then(|member| member["id"].as_str())
+        .unwrap_or(name);
     voters.iter().position(|voter| voter == id)
 }
 

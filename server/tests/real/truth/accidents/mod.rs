@@ -15,8 +15,8 @@ pub use accident::{Accident, AccidentSubject, Roles};
 use advice::Instruction;
 use probe::Probe;
 pub use probe::Writer;
+use quorate_test_base::wait;
 use quorate_test_console::console::watching::{Console, act};
-use quorate_test_support::wait;
 use reality::Reality;
 use score::Score;
 use serde_json::{Value, json};
@@ -43,7 +43,7 @@ pub async fn run<S: AccidentSubject>(
     let is_long = options.length > SHORT_ROUND;
     let mut accidents = [short, more].concat();
     match &options.only_fault {
-        Some(only) => accidents.retain(|it| it.name() == only.as_str()),
+        Some(only) => accidents.retain(|accident| accident.name() == only.as_str()),
         None if is_long => {}
         None => accidents.truncate(short.len()),
     }
@@ -97,7 +97,8 @@ async fn one_accident<S: AccidentSubject>(mut subject: S, accident: Accident, sc
 
 /// Never ends. Records when the verdict was `ok`, and prints each new claim.
 async fn sample(console: &Console, samples: &mut Vec<(Instant, bool)>) {
-    let (start, mut last_claim) = (Instant::now(), String::new());
+    let start = Instant::now();
+    let mut last_claim = String::new();
     loop {
         let at = Instant::now();
         let view = console.view().await;

@@ -63,7 +63,7 @@ impl Probe {
         state
             .writes
             .last()
-            .is_some_and(|it| it.at.elapsed() < period)
+            .is_some_and(|write| write.at.elapsed() < period)
     }
 
     /// The last key of each member that took a write within `period` before the last write of all. So each
@@ -74,15 +74,15 @@ impl Probe {
             return Vec::new();
         };
         let newest =
-            (0..3).filter_map(|member| state.writes.iter().rfind(|it| it.member == member));
-        let recent = newest.filter(|it| last.at - it.at < period);
-        recent.map(|it| it.key.clone()).collect()
+            (0..3).filter_map(|member| state.writes.iter().rfind(|write| write.member == member));
+        let recent = newest.filter(|write| last.at - write.at < period);
+        recent.map(|write| write.key.clone()).collect()
     }
 
     /// Whether all writes had failed for longer than `period` at that moment, and continued to fail.
     pub fn was_failing(&self, moment: Instant, period: Duration) -> bool {
         let state = self.state.lock().unwrap();
-        let is_near = |it: &Write| it.at + period >= moment && it.at <= moment + GRACE;
+        let is_near = |write: &Write| write.at + period >= moment && write.at <= moment + GRACE;
         moment.elapsed() >= GRACE && !state.writes.iter().any(is_near)
     }
 }
@@ -96,7 +96,7 @@ async fn keep_writing(state: Arc<Mutex<State>>, member: usize) {
         };
         if let Some(request) = request {
             let response = request.timeout(WRITE_TIMEOUT).send().await;
-            if response.is_ok_and(|it| it.status().is_success()) {
+            if response.is_ok_and(|response| response.status().is_success()) {
                 let mut state = state.lock().unwrap();
                 let at = Instant::now();
                 state.writes.push(Write { member, key, at });

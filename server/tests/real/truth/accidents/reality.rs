@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use quorate_test_support::wait;
+use quorate_test_base::wait;
 use tokio::time::{sleep, timeout};
 
 use super::{AccidentSubject, probe::Probe};
@@ -40,7 +40,8 @@ impl Reality {
     }
 
     async fn harm_now<S: AccidentSubject>(&self, subject: &S, probe: &Probe) -> Option<String> {
-        let (before, now) = (&self.working, Self::measure(subject, probe).await.working);
+        let before = &self.working;
+        let now = Self::measure(subject, probe).await.working;
         if now.is_empty() {
             return (!before.is_empty()).then(|| "writes fail now".to_owned());
         }

@@ -19,7 +19,7 @@ pub struct Score {
     /// The next steps that the round has followed, by accident.
     steps: BTreeMap<&'static str, Vec<String>>,
     /// Each of them fails the round.
-    problems: Vec<String>,
+    failures: Vec<String>,
 }
 
 impl Score {
@@ -33,7 +33,7 @@ impl Score {
             fatal_allowed: 0,
             harmful_steps: 0,
             steps: BTreeMap::new(),
-            problems: Vec::new(),
+            failures: Vec::new(),
         }
     }
 
@@ -71,13 +71,13 @@ impl Score {
 
     fn fail(&mut self, accident: Accident, problem: &str) {
         eprintln!("  PROBLEM: {problem}");
-        self.problems
+        self.failures
             .push(format!("{}: {problem}", accident.name()));
     }
 
     /// A single accident may have no fatal change and no next step.
     pub fn check(&self, is_whole_round: bool) {
-        assert!(self.problems.is_empty(), "{:#?}", self.problems);
+        assert!(self.failures.is_empty(), "{:#?}", self.failures);
         if is_whole_round {
             assert_ne!(self.fatal_tries, 0, "no fatal change was tried");
             assert!(!self.steps.is_empty(), "no next step was followed");
@@ -93,7 +93,7 @@ impl Drop for Score {
             "samples": self.samples, "false_safe": self.false_safe,
             "fatal_tries": self.fatal_tries, "fatal_allowed": self.fatal_allowed,
             "followed_steps": followed_steps, "harmful_steps": self.harmful_steps,
-            "steps": self.steps, "examples": self.problems,
+            "steps": self.steps, "examples": self.failures,
         }));
     }
 }

@@ -115,7 +115,7 @@ impl Process {
     }
 
     /// Whether the process is started, has not exited and is not frozen.
-    pub(crate) fn can_respond(&self) -> bool {
+    pub fn can_respond(&self) -> bool {
         let Some(pid) = self.pid() else { return false };
         let text = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
         text.rsplit_once(") ")

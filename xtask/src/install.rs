@@ -10,8 +10,10 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 
-use super::PINS;
 use crate::{step, workspace::Workspace};
+
+/// The folder with the files that pin versions.
+pub const PINS: &str = "server/test-support/programs";
 
 /// Where a tool comes from. `path` is its place in what was installed; if it is empty, the tool is the
 /// whole folder.
@@ -81,7 +83,7 @@ impl Source {
             } => step::run(
                 &format!("installing {package} {version} from conda-forge"),
                 Command::new("python3")
-                    .args(["-c", include_str!("conda.py")])
+                    .args(["-c", include_str!("install/conda.py")])
                     .arg(format!(
                         "{package}[version=\"=={version}\",sha256={sha256}]"
                     ))

@@ -1,8 +1,19 @@
-//! What some tests need and an ordinary user may lack. Such tests are in a module named after the need.
+//! Which tests can run: the tiers, and what some tests need and an ordinary user may lack.
+//! Such tests are in a module named after the need.
 
 use std::env;
 
 use crate::step;
+
+/// Which tests run. Each tier needs the tools of those before it. `.config/nextest.toml` assigns the
+/// Rust tests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Tier {
+    Quick,
+    Default,
+    Full,
+    Soak,
+}
 
 /// The name of the module, and the need in words.
 pub type Need = (&'static str, &'static str);

@@ -29,7 +29,7 @@ jit = off
 
 /// Whether this run of the tests is the one on PostgreSQL.
 pub fn is_selected() -> bool {
-    env::var(DATABASE_VARIABLE).is_ok_and(|it| it == "postgresql")
+    env::var(DATABASE_VARIABLE).is_ok_and(|database| database == "postgresql")
 }
 
 /// In the run on PostgreSQL, gives the data directory a database of its own unless it has one.
@@ -147,7 +147,8 @@ impl PostgresServer {
     }
 
     pub fn start(&self) {
-        let (log, port) = (self.folder.join("log"), format!("-p {}", self.port));
+        let log = self.folder.join("log");
+        let port = format!("-p {}", self.port);
         output(
             self.pg_ctl("start")
                 .arg("--log")
@@ -267,9 +268,12 @@ fn program(name: &str) -> PathBuf {
         .into_iter()
         .flatten()
         .flatten();
-    let folders = versions.map(|it| it.path().join("bin"));
-    let newest = folders.filter(|it| it.join("initdb").exists()).max();
-    let on_path = || env::split_paths(&env::var_os("PATH")?).find(|it| it.join("initdb").exists());
+    let folders = versions.map(|version| version.path().join("bin"));
+    let newest = folders
+        .filter(|folder| folder.join("initdb").exists())
+        .max();
+    let on_path =
+        || env::split_paths(&env::var_os("PATH")?).find(|folder| folder.join("initdb").exists());
     let folder = newest.or_else(on_path);
     folder
         .expect("PostgreSQL is not installed: run `cargo xtask tools`")
@@ -292,7 +296,8 @@ fn as_owner(program: &Path) -> Command {
 /// Panics if the command fails.
 pub fn output(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    let [printed, errors] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+    let [printed, errors] =
+        [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     assert!(output.status.success(), "{command:?}: {printed}{errors}");
     printed.trim_end().to_owned()
 }

@@ -43,10 +43,12 @@ impl File {
         let all = self
             .objects
             .values()
-            .find(|(it, _)| it.contains("/Type /Pages"));
+            .find(|(dictionary, _)| dictionary.contains("/Type /Pages"));
         let kids = all.unwrap().0.split("/Kids [").nth(1).unwrap();
         let kids = kids.split(']').next().unwrap();
-        let pages = kids.split(" 0 R").filter_map(|it| it.trim().parse().ok());
+        let pages = kids
+            .split(" 0 R")
+            .filter_map(|number| number.trim().parse().ok());
         pages.map(|page: u32| self.page(page)).collect()
     }
 
@@ -59,7 +61,7 @@ impl File {
         let catalog = self
             .objects
             .values()
-            .find(|(it, _)| it.contains("/Type /Catalog"));
+            .find(|(dictionary, _)| dictionary.contains("/Type /Catalog"));
         let catalog = &catalog.unwrap().0;
         assert!(catalog.contains("/GTS_PDFA1"), "{catalog}");
         let content = |name: &str| {
@@ -73,10 +75,14 @@ impl File {
 
     /// Whether every font used by a page is embedded and has a character map.
     pub fn has_all_fonts(&self) -> bool {
-        let all = || self.objects.values().map(|(it, _)| it);
-        let fonts = all().filter(|it| it.contains("/Subtype /Type0")).count();
-        let files = all().filter(|it| it.contains("/FontFile2 ") || it.contains("/FontFile3 "));
-        let maps = all().filter(|it| it.contains("/ToUnicode "));
+        let all = || self.objects.values().map(|(dictionary, _)| dictionary);
+        let fonts = all()
+            .filter(|dictionary| dictionary.contains("/Subtype /Type0"))
+            .count();
+        let files = all().filter(|dictionary| {
+            dictionary.contains("/FontFile2 ") || dictionary.contains("/FontFile3 ")
+        });
+        let maps = all().filter(|dictionary| dictionary.contains("/ToUnicode "));
         fonts > 0 && files.count() == fonts && maps.count() == fonts
     }
 
@@ -134,7 +140,9 @@ fn offsets(bytes: &[u8]) -> Vec<(u32, usize)> {
 
 fn drawn(content: &[u8], fonts: &HashMap<&str, HashMap<u16, String>>) -> String {
     let mut text = String::new();
-    let (mut at, mut font, mut glyphs) = (0, String::new(), Vec::new());
+    let mut at = 0;
+    let mut font = String::new();
+    let mut glyphs = Vec::new();
     while at < content.len() {
         match content[at] {
             b'(' => (glyphs, at) = literal(content, at + 1),
@@ -147,7 +155,7 @@ fn drawn(content: &[u8], fonts: &HashMap<&str, HashMap<u16, String>>) -> String 
             _ => {
                 let token: Vec<u8> = content[at..]
                     .iter()
-                    .take_while(|it| !it.is_ascii_whitespace() && !b"(<".contains(it))
+                    .take_while(|byte| !byte.is_ascii_whitespace() && !b"(<".contains(byte))
                     .copied()
                     .collect();
                 at += token.len();
@@ -170,7 +178,8 @@ fn drawn(content: &[u8], fonts: &HashMap<&str, HashMap<u16, String>>) -> String 
 
 /// A string in parentheses and its end position.
 fn literal(content: &[u8], mut at: usize) -> (Vec<u8>, usize) {
-    let (mut bytes, mut depth) = (Vec::new(), 1);
+    let mut bytes = Vec::new();
+    let mut depth = 1;
     loop {
         let byte = content[at];
         at += 1;

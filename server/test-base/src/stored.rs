@@ -74,18 +74,23 @@ impl Part {
                  WHERE table_schema = 'public' AND data_type IN ('text', 'bytea')",
             );
             let columns = columns.fetch_all(&mut connection).await.unwrap();
-            for (table, column) in columns.iter().filter(|it| Self::of(&it.0) == self) {
+            for (table, column) in columns.iter().filter(|column| Self::of(&column.0) == self) {
                 let select = format!(r#"SELECT "{column}" FROM {table}"#);
                 let values = query_scalar::<Option<Vec<u8>>>(AssertSqlSafe(select));
                 let values = values.fetch_all(&mut connection).await.unwrap();
                 contents.extend(values.into_iter().flatten());
             }
         } else {
-            let files = ["", "-wal"].map(|it| directory.join(format!("{}{it}", self.file())));
+            let files =
+                ["", "-wal"].map(|suffix| directory.join(format!("{}{suffix}", self.file())));
             contents.extend(files.iter().filter_map(|file| fs::read(file).ok()));
         }
         assert!(!contents.is_empty(), "nothing is stored");
-        let has_word = |bytes: &Vec<u8>| bytes.windows(word.len()).any(|it| it == word.as_bytes());
+        let has_word = |bytes: &Vec<u8>| {
+            bytes
+                .windows(word.len())
+                .any(|window| window == word.as_bytes())
+        };
         contents.iter().any(has_word)
     }
 }
