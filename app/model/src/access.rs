@@ -5,7 +5,7 @@ use strum::IntoStaticStr;
 
 use crate::{Action, Actor, AuthMethod, ClusterName, PartOf, Source, Verb};
 
-/// A user's role in Quorate. (A member's role in a cluster is [`crate::Role`].)
+/// A user's role in Quorate. A member's role in a cluster is a `Role`.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, IntoStaticStr,
 )]

@@ -49,7 +49,7 @@ text_id!(
 );
 text_id!(
     /// Identity of a membership: the backend's own compare-and-set token, or
-    /// [`Membership::hash`] where there is none.
+    /// a hash of the members where there is none.
     Revision
 );
 

@@ -155,6 +155,18 @@ impl IssueCode {
         self.into()
     }
 
+    pub const fn is_about_snapshots(self) -> bool {
+        matches!(
+            self,
+            Self::SnapshotLate
+                | Self::SnapshotFails
+                | Self::SnapshotSmall
+                | Self::SnapshotLost
+                | Self::RestoreTestFailed
+                | Self::RestoreTestOverdue
+        )
+    }
+
     /// Whether it says that the cluster does not serve. One outage often passes through several of these.
     #[must_use]
     pub const fn is_outage(self) -> bool {

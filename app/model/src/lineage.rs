@@ -1,6 +1,8 @@
 //! What identifies a cluster beyond its ID. A restore, a forced recovery or a clone gives two
 //! histories one ID.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{Member, MemberId, Term, Timestamp};
@@ -35,6 +37,17 @@ pub struct ForcedRecovery {
     pub cluster_id: Option<String>,
     /// The former voters have elected a leader.
     pub is_reversed: bool,
+    /// In a program with many groups: those that were recovered one by one. `None` if it was all of them.
+    pub groups: Option<BTreeSet<String>>,
+}
+
+impl ForcedRecovery {
+    /// In other groups, the former voters may still be members.
+    pub fn covers(&self, group: &str) -> bool {
+        self.groups
+            .as_ref()
+            .is_none_or(|groups| groups.contains(group))
+    }
 }
 
 /// Sides took writes separately. Stopping one does not bring its writes to the

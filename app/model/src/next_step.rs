@@ -27,7 +27,7 @@ pub struct NextStep {
     pub guide: Option<GuideSection>,
 }
 
-/// A section of `docs/recovery.md`, which Quorate also serves at [`GuideSection::PATH`].
+/// A section of the recovery guide: a fragment of the page `/docs/recovery`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]

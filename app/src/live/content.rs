@@ -270,7 +270,7 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
         .iter()
         .find(|issue| issue.code.affects_verdict());
     row.issues.retain(|issue| {
-        Some(issue) == worst || Some(issue) == decisive || is_about_snapshots(issue.code)
+        Some(issue) == worst || Some(issue) == decisive || issue.code.is_about_snapshots()
     });
     for issue in &mut row.issues {
         issue.hint = None;
@@ -283,19 +283,6 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
         symptom.text = cause;
     }
     row
-}
-
-/// Whether the page of snapshots needs issues with this code.
-const fn is_about_snapshots(code: IssueCode) -> bool {
-    matches!(
-        code,
-        IssueCode::SnapshotLate
-            | IssueCode::SnapshotFails
-            | IssueCode::SnapshotSmall
-            | IssueCode::SnapshotLost
-            | IssueCode::RestoreTestFailed
-            | IssueCode::RestoreTestOverdue
-    )
 }
 
 /// A cluster without the figures that change with every poll, which the page of issues does not

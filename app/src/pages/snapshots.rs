@@ -105,7 +105,7 @@ fn clusters(fleet: &[ClusterSummary]) -> Vec<ListedCluster> {
     clusters.collect()
 }
 
-/// The page receives only the codes that `live::content::is_about_snapshots` lists.
+/// The page receives only the codes that `IssueCode::is_about_snapshots` lists.
 const fn issue_tag(code: IssueCode) -> Option<TagLabel> {
     match code {
         IssueCode::SnapshotLate => Some(TagLabel::new(Tone::Warn, words::LATE)),

@@ -53,6 +53,8 @@ pub fn document() -> Value {
     schemas[&*SubmitChangeRequest::name()]["then"]["anyOf"] =
         json!([all_set(&["revision"]), all_set(&["fingerprint"])]);
     schemas[&*SubmitPlanRequest::name()]["then"]["not"] = all_set(&["from", "from_snapshot"]);
+    // As in a plan. Generators fail on the map in one of its variants.
+    merge_parts(&mut schemas[&*Goal::name()], &derived);
 
     json!({
         "openapi": "3.1.0",
@@ -160,12 +162,7 @@ fn problems(statuses: &[u16]) -> Value {
 fn simplify(schema: &mut Value, named: &Value) {
     // `#[serde(flatten)]`
     if schema.get("allOf").is_some() {
-        let description = schema["description"].take();
-        let (properties, required) = fields_of(schema, named);
-        *schema = json!({ "type": "object", "properties": properties, "required": required });
-        if description.is_string() {
-            schema["description"] = description;
-        }
+        merge_parts(schema, named);
     }
     match schema {
         Value::Object(keywords) => {
@@ -184,6 +181,16 @@ fn simplify(schema: &mut Value, named: &Value) {
             .iter_mut()
             .for_each(|nested| simplify(nested, named)),
         _ => {}
+    }
+}
+
+/// Makes one object of a schema with parts or variants.
+fn merge_parts(schema: &mut Value, named: &Value) {
+    let description = schema["description"].take();
+    let (properties, required) = fields_of(schema, named);
+    *schema = json!({ "type": "object", "properties": properties, "required": required });
+    if description.is_string() {
+        schema["description"] = description;
     }
 }
 

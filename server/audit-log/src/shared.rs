@@ -320,7 +320,7 @@ impl Shared {
         })
     }
 
-    /// Copies that are late (`true`) or fail: label, and the reason if known.
+    /// Copies that are late or fail.
     pub(super) fn failing_copies(&self, signed: u64, now: Timestamp) -> Vec<FailingCopy> {
         self.state(|state| {
             let failing = |copy: &mut CopyProgress| {

@@ -116,11 +116,16 @@ impl Agent {
         address_book.set_former(former, lineage.former_cluster_id());
     }
 
-    async fn poll_members(&self, depth: Depth, deadline: Duration) -> Observation {
+    async fn poll_members(
+        &self,
+        depth: Depth,
+        context: &PollContext,
+        deadline: Duration,
+    ) -> Observation {
         let responses = match &self.multi_group {
             None => self.probe_all(depth, deadline).await,
             Some(multi_group) if multi_group.has_many_groups() => {
-                return multi_group.observe(self, deadline).await;
+                return multi_group.observe(self, context, deadline).await;
             }
             Some(multi_group) => {
                 let wait = self.connection.status_timeout.min(deadline);
@@ -129,7 +134,7 @@ impl Agent {
                     multi_group.probe(self, wait)
                 );
                 if found {
-                    return multi_group.observe(self, deadline).await;
+                    return multi_group.observe(self, context, deadline).await;
                 }
                 responses
             }
@@ -229,7 +234,7 @@ impl Agent {
 impl Driver for Agent {
     async fn poll(&self, depth: Depth, context: &PollContext, deadline: Duration) -> Observation {
         self.update_from(context);
-        self.poll_members(depth, deadline).await
+        self.poll_members(depth, context, deadline).await
     }
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
@@ -335,7 +340,11 @@ impl Driver for Agent {
     ) -> Option<Vec<MemberId>> {
         let until = (Instant::now() + deadline).into_std();
         let observation = self
-            .poll_members(Depth::Complete, self.connection.status_timeout * 2)
+            .poll_members(
+                Depth::Complete,
+                &PollContext::default(),
+                self.connection.status_timeout * 2,
+            )
             .await;
         let last_index_at = move |id, url| self.last_index(id, url);
         Some(storing(&observation, members, until, last_index_at).await)

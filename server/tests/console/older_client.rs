@@ -28,7 +28,7 @@ const NEW_FIELD: &str = "added_later";
 const MAPS: [&str; 2] = ["votes", "classes"];
 
 /// A client for which each struct has a new field, and has passed through `edit`.
-async fn older_client(console: &Running, edit: fn(&mut Object)) -> Ctl {
+async fn older_client(console: &Running, current: &Ctl, edit: fn(&mut Object)) -> Ctl {
     let address = console.address.clone();
     let http = client();
     let forward = move |method: Method, uri: Uri, mut headers: HeaderMap, body: Bytes| {
@@ -40,7 +40,7 @@ async fn older_client(console: &Running, edit: fn(&mut Object)) -> Ctl {
         async move { rewrite_response(request.send().await.unwrap(), edit).await }
     };
     let mut ctl = Ctl::of_stand_in(Router::new().fallback(forward)).await;
-    ctl.token = console.token(AccessRole::Admin).await;
+    ctl.token = current.token.clone();
     ctl
 }
 
@@ -97,7 +97,7 @@ fn rename(fields: &mut Object, name: &str, old: &str, new: &str) {
 async fn new_fields_and_actions_change_no_output() {
     let (console, current) =
         with_admin(Running::with(with_policy(PolicyMode::Propose)).await).await;
-    let older = older_client(&console, |fields| {
+    let older = older_client(&console, &current, |fields| {
         rename(fields, "action", "demote", "added_later")
     })
     .await;
@@ -160,7 +160,8 @@ fn retention_of_a_schedule_accepts_new_fields() {
 #[tokio::test(flavor = "multi_thread")]
 async fn new_issues_and_checks_keep_their_text() {
     let console = Running::start().await;
-    let older = older_client(&console, |fields| {
+    let current = Ctl::new(&console, AccessRole::Admin).await;
+    let older = older_client(&console, &current, |fields| {
         rename(fields, "code", "member-unreachable", "member-asleep");
         rename(fields, "hazard", "unavailable", "asleep");
         if fields.contains_key("axis") {
@@ -187,7 +188,7 @@ async fn unknown_task_is_shown_but_never_run() {
     const UNKNOWN: &str =
         "does not know the task `reimage`. To run or confirm it, you need a newer client";
     let (console, current) = with_admin(Running::start().await).await;
-    let older = older_client(&console, |fields| {
+    let older = older_client(&console, &current, |fields| {
         rename(fields, "task", "restart", "reimage")
     })
     .await;
@@ -212,7 +213,7 @@ async fn unknown_task_is_shown_but_never_run() {
         assert_eq!(printed.matches(UNKNOWN).count(), 1, "{printed}");
     }
 
-    let older = older_client(&console, |fields| {
+    let older = older_client(&console, &current, |fields| {
         rename(fields, "goal", "restart", "migrate")
     })
     .await;
@@ -235,7 +236,7 @@ async fn unknown_task_is_shown_but_never_run() {
 #[tokio::test(flavor = "multi_thread")]
 async fn unreadable_response_invites_no_second_request() {
     let (console, current) = with_admin(Running::start().await).await;
-    let older = older_client(&console, |fields| {
+    let older = older_client(&console, &current, |fields| {
         rename(fields, "state", "queued", "scheduled");
         rename(fields, "state", "running", "scheduled");
     })
@@ -261,7 +262,8 @@ async fn unreadable_response_invites_no_second_request() {
 #[tokio::test(flavor = "multi_thread")]
 async fn server_text_cannot_control_the_terminal() {
     let console = Running::start().await;
-    let ctl = older_client(&console, |fields| {
+    let current = Ctl::new(&console, AccessRole::Admin).await;
+    let ctl = older_client(&console, &current, |fields| {
         for name in ["name", "title", "text", "sentence", "hint", "address"] {
             if let Some(Value::String(text)) = fields.get_mut(name) {
                 text.push_str("\u{1b}[2J\u{202e}\nforged");

@@ -191,12 +191,15 @@ async fn healthy_cluster_gets_runbook_but_no_recovery() {
 async fn rejects_malformed_recoveries() {
     let console = Running::start().await;
     let token = console.token(AccessRole::Admin).await;
-    let change = json!({ "action": "recover", "operation": "verify" });
+    let change = json!({ "action": "recover" });
+    let operation = json!({ "action": "recover", "operation": "verify" });
     let two_sources = json!({ "goal": "recover", "from": "n3", "from_snapshot": "latest" });
     let other_goal = json!({ "goal": "restart", "from": "n3" });
     for (route, body, title) in [
         ("preview", &change, "not a single change"),
         ("changes", &change, "not a single change"),
+        ("preview", &operation, "unknown field `operation`"),
+        ("changes", &operation, "unknown field `operation`"),
         ("plans", &two_sources, "only one source"),
         ("plans", &other_goal, "takes no `from`"),
     ] {

@@ -29,7 +29,7 @@ impl ClusterClient {
         }
     }
 
-    /// For a configured cluster; a group has no seeds.
+    /// A group has the seeds of its program.
     pub(crate) fn with_seeds(self, seeds: Vec<String>) -> Self {
         Self { seeds, ..self }
     }

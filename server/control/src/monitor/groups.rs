@@ -221,7 +221,7 @@ impl Monitor {
     /// the group.
     pub(crate) fn pass_former_voters_to_program(&self, monitor: &ClusterMonitor) {
         let recovery = monitor.state.read().memory.lineage.recovery.clone();
-        if monitor.group.is_some()
+        if let Some(group) = &monitor.group
             && let Some(recovery) = recovery
             && let Some(program) = self.clusters.get(monitor.name())
         {
@@ -230,7 +230,7 @@ impl Monitor {
                 .write()
                 .memory
                 .lineage
-                .add_former_voters(&recovery.former_voters, recovery.at);
+                .add_recovered_group(group, &recovery);
             program.save_lineage();
         }
     }
@@ -246,6 +246,7 @@ impl Monitor {
         };
         let lineage = program.state.read().memory.lineage.clone();
         if let Some(recovery) = &lineage.recovery
+            && recovery.covers(group)
             && let Some(membership) = monitor.membership()
             && let Some(table) = program.client.groups()
         {

@@ -135,21 +135,14 @@ impl ClusterMonitor {
         intervals: PollIntervals,
         known: SavedClusterState,
     ) -> Self {
-        let addresses = known.addresses.as_ref();
-        let has_moved = addresses.is_some_and(|saved| !saved.includes_any(&client.seeds()));
-        let known_addresses = KnownAddresses::of(client.seeds(), known.addresses);
+        let known_addresses = KnownAddresses::of(client.seeds(), known.addresses.clone());
         let mut memory = Memory {
             membership_reported_at: known_addresses.reported_at(),
             ..Memory::default()
         };
         // A simulated cluster begins again with each start.
         if !registration.kind.is_simulated() {
-            restore(&mut memory, known.summary.as_ref());
-        }
-        if has_moved {
-            // This may be another cluster, whose credentials must not go to the former voters.
-            memory.lineage.recovery = None;
-            memory.lineage.voters.clear();
+            restore(&mut memory, &known, &client.seeds());
         }
         let state = ClusterState {
             registration: registration.clone(),
@@ -199,7 +192,7 @@ impl ClusterMonitor {
     /// start.
     pub(crate) async fn load_saved_state(&self, table: &ClusterTable) -> Result<()> {
         let known = table.state(&self.key()).await?;
-        restore(&mut self.state.write().memory, known.summary.as_ref());
+        restore(&mut self.state.write().memory, &known, &self.client.seeds());
         *self.summary.lock() = known.summary;
         *self.last_membership.lock() = known.membership;
         Ok(())
@@ -213,6 +206,7 @@ impl ClusterMonitor {
         registration.policy = None;
         let intervals = program.intervals();
         let known = SavedClusterState::default();
+        let client = client.with_seeds(program.client.seeds());
         let mut monitor = Self::new(registration, client, rules, intervals, known);
         monitor.group = Some(group.to_owned());
         monitor.state.get_mut().work = program.work_of(group);
@@ -393,10 +387,17 @@ impl ClusterMonitor {
     }
 }
 
-fn restore(memory: &mut Memory, saved: Option<&PollSummary>) {
-    if let Some(saved) = saved {
+fn restore(memory: &mut Memory, known: &SavedClusterState, seeds: &[String]) {
+    if let Some(saved) = &known.summary {
         memory.trends = saved.trends.clone();
         memory.lineage = saved.lineage.clone();
+    }
+    if let Some(addresses) = &known.addresses
+        && !addresses.includes_any(seeds)
+    {
+        // This may be another cluster, whose credentials must not go to the former voters.
+        memory.lineage.recovery = None;
+        memory.lineage.voters.clear();
     }
 }
 
@@ -510,7 +511,6 @@ impl ClusterMonitor {
         if let Some((mut summary, polled_at)) = summary.zip(polled_at) {
             summary.lineage = lineage;
             let addresses = self.known_addresses.to_save(polled_at);
-            let addresses = addresses.filter(|_| self.group.is_none());
             self.state_queue
                 .enqueue(self.membership(), summary, addresses);
         }

@@ -13,6 +13,7 @@ use std::{
 
 use futures::{StreamExt, future::join_all, stream::FuturesUnordered};
 use quorate_domain::groups::{GroupTable, Host, PollCoverage};
+use quorate_driver_api::PollContext;
 use quorate_limits::{GROUP_HOSTS, GROUP_REPLICAS, Limit};
 use quorate_model::{
     Answer, Capability, Kind, MemberId, NodeReport, Note, Observation, SelfReport, Timestamp,
@@ -178,7 +179,12 @@ impl MultiGroup {
     }
 
     /// Polls all hosts once.
-    pub async fn observe(&self, agent: &Agent, deadline: Duration) -> Observation {
+    pub async fn observe(
+        &self,
+        agent: &Agent,
+        context: &PollContext,
+        deadline: Duration,
+    ) -> Observation {
         let end = Instant::now() + deadline;
         let full = self.begin();
         let mut polled = BTreeSet::new();
@@ -224,7 +230,12 @@ impl MultiGroup {
             .map(address_of)
             .collect();
         let former: Vec<&str> = former.iter().map(String::as_str).collect();
-        notes.extend(self.write().former_voter_notes(&former));
+        if let Some(recovery) = &context.lineage.recovery {
+            notes.extend(
+                self.write()
+                    .former_voter_notes(&former, |group| recovery.covers(group)),
+            );
+        }
         notes.extend(client_certificate(agent.client.connections()));
         observation
     }

@@ -4,7 +4,7 @@
 use std::{sync::PoisonError, time::Duration};
 
 use quorate_domain::groups::GroupTable;
-use quorate_driver_api::{Applied, Depth, Driver, Exchange, Receipt};
+use quorate_driver_api::{Applied, Depth, Driver, Exchange, PollContext, Receipt};
 use quorate_model::{Class, MemberId, NodeProbe, NodeState, Observation};
 use serde_json::json;
 use url::Url;
@@ -90,7 +90,9 @@ impl Agent {
 
     async fn verify_once(&self) -> Result<Receipt, String> {
         let wait = self.connection.status_timeout;
-        let observation = self.poll_members(Depth::Complete, wait * 3).await;
+        let observation = self
+            .poll_members(Depth::Complete, &PollContext::default(), wait * 3)
+            .await;
         if let Some(table) = self.groups() {
             return verify_groups(&table.read().unwrap_or_else(PoisonError::into_inner));
         }

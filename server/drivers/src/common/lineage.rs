@@ -129,6 +129,7 @@ mod tests {
                 recovery: Some(ForcedRecovery {
                     at: Timestamp::from_unix_ms(1),
                     former_voters: vec![voter("n2")],
+                    groups: None,
                     cluster_id: None,
                     is_reversed,
                 }),

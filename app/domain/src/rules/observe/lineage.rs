@@ -1,6 +1,8 @@
 //! Follows the history of a cluster: data that went back, forced recoveries, and sides that take
 //! writes separately.
 
+use std::collections::BTreeSet;
+
 use quorate_model::{
     ForcedRecovery, Leader, LeadingNode, LogPosition, Member, MemberId, Membership, Note,
     Observation, Rollback, SelfReport, Split, Timestamp,
@@ -51,6 +53,7 @@ impl Lineage {
             former_voters: voters.cloned().collect(),
             cluster_id: replaced_id.or(self.recovery.and_then(|recovery| recovery.cluster_id)),
             is_reversed: false,
+            groups: None,
         };
         Self {
             cluster_id: id,
@@ -61,6 +64,21 @@ impl Lineage {
         }
     }
 
+    /// For a program: adds the recovery of one of its groups.
+    pub fn add_recovered_group(&mut self, group: &str, recovery: &ForcedRecovery) {
+        let own = self.recovery.get_or_insert_with(|| ForcedRecovery {
+            at: recovery.at,
+            former_voters: Vec::new(),
+            cluster_id: None,
+            is_reversed: false,
+            groups: Some(BTreeSet::new()),
+        });
+        if let Some(groups) = &mut own.groups {
+            groups.insert(group.to_owned());
+        }
+        self.add_former_voters(&recovery.former_voters, recovery.at);
+    }
+
     /// Adds voters that a recovery at `at` has dropped. A program and its groups learn them from each other.
     pub fn add_former_voters(&mut self, voters: &[Member], at: Timestamp) {
         for voter in voters {
@@ -69,6 +87,7 @@ impl Lineage {
                 former_voters: Vec::new(),
                 cluster_id: None,
                 is_reversed: false,
+                groups: None,
             });
             recovery.at = recovery.at.max(at);
             if recovery
@@ -221,6 +240,7 @@ impl Lineage {
                 former_voters: former,
                 cluster_id: None,
                 is_reversed: false,
+                groups: None,
             });
         }
     }

@@ -220,9 +220,8 @@ fn report_changes(
     service
         .events
         .add_observed(monitor, &monitor.key(), now, happened);
-    // The addresses of a group's hosts are saved with its program.
+    // A group needs them only to notice that its program has got other seeds.
     let addresses = monitor.known_addresses.to_save(now);
-    let addresses = addresses.filter(|_| monitor.group.is_none());
     monitor
         .state_queue
         .enqueue(monitor.membership(), summary, addresses);

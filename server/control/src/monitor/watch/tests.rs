@@ -5,8 +5,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use quorate_driver_api::Driver;
 use quorate_model::{Answer, Kind, LeaderStatus, Thresholds};
 use quorate_simulated::SimulatedCluster;
+use quorate_test_base::stored::data_directory;
 
 use super::*;
+use crate::Database;
 
 fn monitor(driver: Arc<dyn Driver>) -> ClusterMonitor {
     let registration = Registration {
@@ -107,4 +109,34 @@ async fn only_silent_member_keeps_its_last_zone() {
         .map(|member| member.zone.as_deref())
         .collect();
     assert_eq!(zones, [None, None, Some("eu1")]);
+}
+
+#[tokio::test]
+async fn group_forgets_its_voters_when_its_program_has_other_seeds() {
+    let driver: Arc<dyn Driver> = SimulatedCluster::healthy(3, 0).driver();
+    let group_at = |seed: &str| {
+        let client = || ClusterClient::new(Arc::clone(&driver));
+        let mut program = monitor(Arc::clone(&driver));
+        program.client = client().with_seeds(vec![seed.to_owned()]);
+        ClusterMonitor::of_group(&program, "orders", client())
+    };
+    let directory = data_directory();
+    let table = ClusterTable(Database::open(directory.path(), None).await.unwrap());
+
+    let group = group_at("http://old:1");
+    let observation = driver.observe(POLL_TIMEOUT).await;
+    let now = observation.taken_at;
+    assessment::assess(&group, observation, now);
+    *group.summary.lock() = Some(PollSummary::default());
+    group.save_lineage();
+    let ended = CancellationToken::new();
+    ended.cancel();
+    polling::write_queued_states(&group, &table, &ended).await;
+
+    for (seed, voters) in [("http://old:1", 3), ("http://new:1", 0)] {
+        let group = group_at(seed);
+        group.load_saved_state(&table).await.unwrap();
+        let lineage = group.take_poll_context().lineage;
+        assert_eq!(lineage.voters.len(), voters, "{seed}");
+    }
 }

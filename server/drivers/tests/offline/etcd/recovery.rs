@@ -53,6 +53,7 @@ async fn adopted_cluster_lasts_although_old_seeds_respond() {
             former_voters,
             cluster_id: old_id,
             is_reversed: false,
+            groups: None,
         }),
         ..Lineage::default()
     };

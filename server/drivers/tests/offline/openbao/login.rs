@@ -233,6 +233,7 @@ async fn retired_leader_gets_no_credentials() {
             former_voters,
             cluster_id: None,
             is_reversed: false,
+            groups: None,
         }),
         ..Lineage::default()
     };

@@ -43,7 +43,7 @@ pub fn with_groups(view: &mut ClusterView, table: &GroupTable, now: Timestamp) {
     view.issues.retain(|issue| {
         issue.code == IssueCode::FormerVoterRunning
             || is_about_access(issue.code)
-            || has_snapshots && is_about_snapshots(issue.code)
+            || has_snapshots && issue.code.is_about_snapshots()
     });
     if view.verdict == Verdict::Ok && view.issues.iter().any(|issue| issue.code.affects_verdict()) {
         view.verdict = Verdict::AtRisk;
@@ -112,18 +112,6 @@ const fn is_about_access(code: IssueCode) -> bool {
             | IssueCode::PolicyActs
             | IssueCode::PolicyWaits
             | IssueCode::PolicyConflict
-    )
-}
-
-const fn is_about_snapshots(code: IssueCode) -> bool {
-    matches!(
-        code,
-        IssueCode::SnapshotLate
-            | IssueCode::SnapshotFails
-            | IssueCode::SnapshotSmall
-            | IssueCode::SnapshotLost
-            | IssueCode::RestoreTestFailed
-            | IssueCode::RestoreTestOverdue
     )
 }
 

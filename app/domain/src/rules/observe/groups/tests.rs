@@ -362,7 +362,7 @@ fn former_voter_has_data_until_it_rejoins() {
             has_data: Some(has_data),
         });
         assert_eq!(
-            groups.former_voter_notes(&["b:1"]).pop(),
+            groups.former_voter_notes(&["b:1"], |_| true).pop(),
             note,
             "{replica:?}"
         );
@@ -370,7 +370,13 @@ fn former_voter_has_data_until_it_rejoins() {
             groups.has_old_replica("g00001", "b:1", &["b:1"]),
             expected == Some(true)
         );
+        // Replicas of other groups neither raise the issue nor end the watch.
+        assert!(
+            groups
+                .former_voter_notes(&["b:1"], |group| group == "other")
+                .is_empty()
+        );
         groups.miss("b", "b:1", at(2), Answer::NotAsked);
-        assert!(groups.former_voter_notes(&["b:1"]).is_empty());
+        assert!(groups.former_voter_notes(&["b:1"], |_| true).is_empty());
     }
 }

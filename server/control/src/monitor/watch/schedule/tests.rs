@@ -85,7 +85,7 @@ fn failed_poll_makes_polls_active_until_it_is_judged() {
 }
 
 #[test]
-fn looks_for_end_of_a_issue_less_and_less_often() {
+fn looks_for_end_of_an_issue_less_and_less_often() {
     let complete = |demand, seconds| count(seconds, move |_| demand, without_n3)[2];
     // After 0, 5, 10 and 20 s.
     assert_eq!(complete(Demand::Nobody, 21), 4);

@@ -22,13 +22,18 @@ impl GroupTable {
     /// What the hosts at the addresses of `former` voters have. A host without replicas has no note: it may
     /// still be starting, and a note would end the watch for it.
     #[must_use]
-    pub fn former_voter_notes(&self, former: &[&str]) -> Vec<Note> {
+    pub fn former_voter_notes(
+        &self,
+        former: &[&str],
+        is_recovered: impl Fn(&str) -> bool,
+    ) -> Vec<Note> {
         let note = |address: &&str| {
             let host = self.answering_at(address)?;
             let replicas: Vec<FormerReplica> = self
                 .groups
-                .values()
-                .filter_map(|group| self.former_replica(group, host, former))
+                .iter()
+                .filter(|(name, _)| is_recovered(name))
+                .filter_map(|(_, group)| self.former_replica(group, host, former))
                 .collect();
             let has_data = replicas.contains(&FormerReplica::Old);
             let has_rejoined = replicas.contains(&FormerReplica::Rejoined)
