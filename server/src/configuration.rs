@@ -51,8 +51,8 @@ use quorate_control::{
 };
 use quorate_drivers::ConnectionSettings;
 use serde::Deserialize;
-pub use server::Listen;
 use server::{DatabaseSection, ServerSection};
+pub use server::{Listen, STREAMS_RENEWED_EVERY};
 use sha2::{Digest as _, Sha256};
 use snapshots::SnapshotsSection;
 use storage::StorageSection;

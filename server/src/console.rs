@@ -21,7 +21,7 @@ use tower::{Layer as _, util::MapRequestLayer};
 use url::Url;
 
 use crate::{
-    configuration::Listen,
+    configuration::{Listen, STREAMS_RENEWED_EVERY},
     http::{
         assets,
         auth::sessions,
@@ -31,7 +31,6 @@ use crate::{
             break_glass::{BoundSocket, BreakGlassSocket},
             tls::TlsFiles,
         },
-        live::events,
         router,
         state::{Console, ProxySettings},
     },
@@ -109,7 +108,7 @@ impl ConsoleSettings {
             identity: Identity::Local,
             step_up: StepUpRules::default(),
             trusted_proxies: None,
-            streams_renewed: events::RENEWED_EVERY,
+            streams_renewed: STREAMS_RENEWED_EVERY,
             clusters: Vec::new(),
             resolver: None,
             copies: Vec::new(),

@@ -27,6 +27,7 @@ pub struct ListAuditQuery {
     /// the summary.
     pub text: Option<String>,
     /// Only entries with a greater `seq`.
+    #[param(format = "uint64", maximum = 18446744073709551615u64)]
     pub after: Option<u64>,
     #[param(inline)]
     pub limit: PageSize,

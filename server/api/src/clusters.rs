@@ -53,6 +53,7 @@ pub struct ListActivityQuery {
     #[param(schema_with = ActivityKinds::schema)]
     pub kind: Option<ActivityKinds>,
     /// The field `next` of the previous page.
+    #[param(format = "uint64", maximum = 18446744073709551615u64)]
     pub after: Option<u64>,
     #[param(inline)]
     pub limit: PageSize,

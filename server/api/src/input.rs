@@ -7,6 +7,7 @@ use serde::{
     Deserialize, Deserializer, Serialize,
     de::{DeserializeOwned, Error as _},
 };
+use serde_json::value::RawValue;
 use url::form_urlencoded;
 use utoipa::{IntoParams, ToSchema};
 
@@ -115,16 +116,19 @@ pub fn parse_query<T: DeserializeOwned + IntoParams>(query: &str) -> Result<T, M
 pub(crate) fn whole_number<'de, D: Deserializer<'de>, T: TryFrom<i64>>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {
-    let Some(number) = Option::<serde_json::Number>::deserialize(deserializer)? else {
+    // As text, because serde_json does not read long numbers with a fraction exactly.
+    let Some(raw) = Option::<Box<RawValue>>::deserialize(deserializer)? else {
         return Ok(None);
     };
-    let whole = number
-        .as_i64()
-        .or_else(|| number.as_f64()?.to_string().parse().ok());
+    let text = raw.get();
+    let whole = text
+        .parse::<i64>()
+        .ok()
+        .or_else(|| text.parse::<f64>().ok()?.to_string().parse().ok());
     match whole.map(T::try_from) {
         Some(Ok(whole)) => Ok(Some(whole)),
         _ => Err(D::Error::custom(format!(
-            "{number} is out of range, expected a whole number from 0"
+            "it is {text}, expected a whole number from 0, without quotes"
         ))),
     }
 }

@@ -13,10 +13,10 @@ use serde::Deserialize;
 use url::Url;
 
 use super::KeyErrors;
-use crate::{
-    http::{listening::tls::TlsFiles, live::events::RENEWED_EVERY},
-    identity::TrustedProxies,
-};
+use crate::{http::listening::tls::TlsFiles, identity::TrustedProxies};
+
+/// Default for how long a stream stays open before it has to reconnect through the sign-on proxy.
+pub const STREAMS_RENEWED_EVERY: Duration = Duration::from_secs(60);
 
 /// Where Quorate listens.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,7 +119,7 @@ impl ServerSection {
             "server.stream_renewal",
             self.stream_renewal,
             5_000..=600_000,
-            RENEWED_EVERY,
+            STREAMS_RENEWED_EVERY,
         )
     }
 

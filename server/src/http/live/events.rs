@@ -34,9 +34,6 @@ use crate::{
     identity::IdentityHeaders,
 };
 
-/// Default for how long a stream stays open before it has to reconnect through the sign-on proxy.
-pub const RENEWED_EVERY: Duration = Duration::from_secs(60);
-
 /// The shortest pause between two renderings of a cluster.
 pub const PAUSE: Duration = Duration::from_millis(20);
 /// The same for lists, which may change with every poll of any cluster.

@@ -109,7 +109,27 @@ async fn former_voter_is_reported_while_it_runs(mut admin: Administrator<Dragonb
         .hooks
         .run(&format!("mv {data}.before-recovery.*/* {data}"))
         .await;
+    // Its agent starts no replica that another host reports as removed. So it starts first, as after a power cut.
+    let survivor = admin.plan["recovery"]["members"][0]["name"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    admin.machines().kill(&survivor);
     admin.machines().start(&name).await;
+    wait::for_value(
+        "it runs its old replicas",
+        60,
+        || admin.site.get("/clusters/real"),
+        |view| {
+            view["hosts"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .any(|host| host["id"] == *name && host["votes"] == 3)
+        },
+    )
+    .await;
+    admin.machines().start(&survivor).await;
 
     let is_reported = |view: &Value| {
         view["issues"].as_array().unwrap().iter().any(|issue| {
