@@ -7,7 +7,7 @@ use quorate_model::{
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::input::{PageSize, paged, whole_number};
+use crate::input::{PageSize, paged, position, whole_number};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
@@ -27,7 +27,8 @@ pub struct ListAuditQuery {
     /// the summary.
     pub text: Option<String>,
     /// Only entries with a greater `seq`.
-    #[param(format = "uint64", maximum = 18446744073709551615u64)]
+    #[serde(deserialize_with = "position")]
+    #[param(value_type = Option<String>, pattern = "^[0-9]{1,19}$")]
     pub after: Option<u64>,
     #[param(inline)]
     pub limit: PageSize,

@@ -23,6 +23,8 @@ pub enum ClientError {
     /// The URL is not repeated, because it may contain a password.
     #[error("the URL must be like https://raft.example/, without a user or a query")]
     InvalidUrl,
+    #[error("{0:?} is not a valid name or ID")]
+    InvalidName(String),
     #[error("cannot connect")]
     NotSent(#[source] reqwest::Error),
     /// The request may have been carried out.
@@ -130,7 +132,7 @@ impl ApiClient {
     where
         E: Endpoint<Body = NoContent, Response: DeserializeOwned>,
     {
-        receive(self.request(endpoint)).await
+        receive(self.request(endpoint)?).await
     }
 
     pub async fn get_with<E>(
@@ -141,7 +143,7 @@ impl ApiClient {
     where
         E: Endpoint<Body = NoContent, Response: DeserializeOwned>,
     {
-        receive(self.request(endpoint).query(query)).await
+        receive(self.request(endpoint)?.query(query)).await
     }
 
     /// All pages of a list as one.
@@ -157,7 +159,7 @@ impl ApiClient {
         let mut items = Vec::new();
         let mut next = Some(query.clone());
         while let Some(query) = next {
-            let page: List<Value> = receive(self.request(endpoint).query(&query)).await?.value;
+            let page: List<Value> = receive(self.request(endpoint)?.query(&query)).await?.value;
             next = page
                 .next
                 .filter(|_| !page.items.is_empty())
@@ -175,7 +177,7 @@ impl ApiClient {
     where
         E: Endpoint<Body: Serialize, Response: DeserializeOwned>,
     {
-        receive(self.request_with(endpoint, body)).await
+        receive(self.request_with(endpoint, body)?).await
     }
 
     /// The server carries out only the first request with this key, so it is safe to repeat.
@@ -190,7 +192,7 @@ impl ApiClient {
     {
         debug_assert!(E::HEADERS.contains(&ApiHeader::IdempotencyKey));
         receive(
-            self.request_with(endpoint, body)
+            self.request_with(endpoint, body)?
                 .header(ApiHeader::IdempotencyKey.name(), key),
         )
         .await
@@ -205,7 +207,7 @@ impl ApiClient {
     where
         E: Endpoint<Body: Serialize + HasDryRun, DryRun: DeserializeOwned>,
     {
-        receive(self.request_with(endpoint, &body.as_dry_run())).await
+        receive(self.request_with(endpoint, &body.as_dry_run())?).await
     }
 
     /// Starts a download or a stream, without a time limit.
@@ -213,7 +215,7 @@ impl ApiClient {
     where
         E: Endpoint<Body = NoContent, Response: RawContent>,
     {
-        send(self.request(endpoint).query(query)).await
+        send(self.request(endpoint)?.query(query)).await
     }
 
     /// Sends a file, without a time limit.
@@ -227,7 +229,7 @@ impl ApiClient {
         E: Endpoint<Body = OctetStream, Response = NoContent>,
     {
         let mut request = self
-            .request(endpoint)
+            .request(endpoint)?
             .header("content-type", "application/octet-stream");
         if let Some(length) = length {
             request = request.header("content-length", length);
@@ -235,20 +237,22 @@ impl ApiClient {
         send(request.body(content)).await.map(drop)
     }
 
-    fn request<E: Endpoint>(&self, endpoint: &E) -> RequestBuilder {
+    fn request<E: Endpoint>(&self, endpoint: &E) -> Result<RequestBuilder, ClientError> {
         let mut url = self.base.clone();
-        // Each segment is escaped, so that no name can change the path.
-        if let Ok(mut path) = url.path_segments_mut() {
-            path.extend(
-                E::PATH
-                    .split('/')
-                    .skip(1)
-                    .map(|segment| endpoint.fill(segment)),
-            );
+        for segment in E::PATH.split('/').skip(1) {
+            let segment = endpoint.fill(segment);
+            // A URL drops these, which would change the path. Everything else is escaped.
+            if matches!(&*segment, "" | "." | "..") || segment.contains(['\t', '\n', '\r']) {
+                return Err(ClientError::InvalidName(segment));
+            }
+            url.path_segments_mut()
+                .map_err(|()| ClientError::InvalidUrl)?
+                .push(&segment);
         }
-        self.http
+        Ok(self
+            .http
             .request(E::METHOD, url)
-            .bearer_auth(self.token.reveal())
+            .bearer_auth(self.token.reveal()))
     }
 
     /// Leaves out the fields that are not set, because an older server refuses those that it does not know.
@@ -256,12 +260,12 @@ impl ApiClient {
         &self,
         endpoint: &E,
         body: &E::Body,
-    ) -> RequestBuilder {
+    ) -> Result<RequestBuilder, ClientError> {
         let mut body = json!(body);
         if let Value::Object(fields) = &mut body {
             fields.retain(|_, value| !value.is_null());
         }
-        self.request(endpoint).json(&body)
+        Ok(self.request(endpoint)?.json(&body))
     }
 }
 

@@ -14,7 +14,7 @@ use utoipa::{
     openapi::{ObjectBuilder, Type},
 };
 
-use crate::input::{PageSize, paged};
+use crate::input::{PageSize, paged, position};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
@@ -53,7 +53,8 @@ pub struct ListActivityQuery {
     #[param(schema_with = ActivityKinds::schema)]
     pub kind: Option<ActivityKinds>,
     /// The field `next` of the previous page.
-    #[param(format = "uint64", maximum = 18446744073709551615u64)]
+    #[serde(deserialize_with = "position")]
+    #[param(value_type = Option<String>, pattern = "^[0-9]{1,19}$")]
     pub after: Option<u64>,
     #[param(inline)]
     pub limit: PageSize,

@@ -11,6 +11,20 @@ use serde_json::value::RawValue;
 use url::form_urlencoded;
 use utoipa::{IntoParams, ToSchema};
 
+/// Terms in the messages of serde, and what users of JSON call them.
+const JSON_TERMS: [(&str, &str); 7] = [
+    ("unknown variant", "unknown value"),
+    ("type: map", "type: object"),
+    ("type: sequence", "type: list"),
+    ("expected a sequence", "expected a list"),
+    (", there are no fields", ", expected no parameters here"),
+    (
+        "invalid digit found in string",
+        "it is not a whole number from 0",
+    ),
+    ("number too large to fit in target type", "it is too large"),
+];
+
 /// Why a request gets the status 400.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{title} {hint}")]
@@ -29,6 +43,11 @@ impl MalformedRequest {
     }
 
     fn at(path: &serde_path_to_error::Path, message: &str) -> Self {
+        let message = &*JSON_TERMS
+            .iter()
+            .fold(message.to_owned(), |message, (rust, json)| {
+                message.replace(rust, json)
+            });
         let (cause, hint) = match message.rsplit_once(", expected ") {
             Some((cause, expected)) => (cause, format!("Use {}.", printable(expected, 400))),
             None => (
@@ -49,8 +68,8 @@ impl MalformedRequest {
     }
 }
 
-/// The messages of serde quote what the caller has sent.
-pub(crate) fn printable(text: &str, max_chars: usize) -> String {
+/// Received text, as an error may quote it.
+pub fn printable(text: &str, max_chars: usize) -> String {
     text.chars()
         .filter(|character| !is_control_or_bidi(*character))
         .take(max_chars)
@@ -130,6 +149,19 @@ pub(crate) fn whole_number<'de, D: Deserializer<'de>, T: TryFrom<i64>>(
         _ => Err(D::Error::custom(format!(
             "it is {text}, expected a whole number from 0, without quotes"
         ))),
+    }
+}
+
+/// The parameter `after` of a list with numbered items. It is a string, like `next`.
+pub(crate) fn position<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<u64>, D::Error> {
+    let text = String::deserialize(deserializer)?;
+    match text.parse() {
+        Ok(position) if text.len() <= 19 && !text.starts_with('+') => Ok(Some(position)),
+        _ => Err(D::Error::custom(
+            "it is no position, expected `next` of the previous page",
+        )),
     }
 }
 

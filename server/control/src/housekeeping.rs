@@ -156,8 +156,12 @@ mod tests {
         UPDATE sessions SET data = 'no data' WHERE hash = 'old';
         INSERT INTO clusters (cluster, summary) VALUES ('blue', 'no summary')";
         Part::Store.execute(directory.path(), damage).await;
-        let set_aside = unreadable::set_aside(&database, directory.path());
-        set_aside.await.unwrap();
+        // The second start must be able to read the replacements.
+        for _ in 0..2 {
+            unreadable::set_aside(&database, directory.path())
+                .await
+                .unwrap();
+        }
         assert_eq!(
             column(&database, "accounts", "grants").await,
             [r#"{"version":1,"data":[]}"#]
@@ -169,22 +173,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn newer_rows_are_kept_with_the_reason() {
+    async fn newer_document_refuses_the_start_and_moves_nothing() {
         let (directory, database) = filled().await;
         let newer = r#"{"version":2,"data":[]}"#;
-        let update = format!("UPDATE tokens SET grants = '{newer}'");
+        let update =
+            format!("UPDATE tokens SET grants = '{newer}'; UPDATE accounts SET grants = 'damaged'");
         Part::Store.execute(directory.path(), &update).await;
-        // The second start must be able to read the replacement.
-        for _ in 0..2 {
-            unreadable::set_aside(&database, directory.path())
-                .await
-                .unwrap();
-        }
-        let kept = std::fs::read(directory.path().join(UNREADABLE_FILE)).unwrap();
-        let kept: serde_json::Value = serde_json::from_slice(&kept).unwrap();
-        assert_eq!(kept["value"], newer);
-        let error = kept["error"].as_str().unwrap();
-        assert!(error.starts_with("a newer version of Quorate"), "{error}");
+        let error = unreadable::set_aside(&database, directory.path())
+            .await
+            .unwrap_err();
+        assert!(
+            format!("{error:?}").contains("a newer version of Quorate"),
+            "{error:?}"
+        );
+        assert_eq!(column(&database, "tokens", "grants").await, [newer]);
+        assert!(!directory.path().join(UNREADABLE_FILE).exists());
     }
 
     #[tokio::test]

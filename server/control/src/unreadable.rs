@@ -1,4 +1,4 @@
-//! Moves JSON documents that are damaged or too new from the store to a file next to it. One such row would
+//! Moves damaged JSON documents from the store to a file next to it. One such row would
 //! fail every query that meets it, and an open change would keep its slot forever. A row that may have held
 //! something back leaves a block in its place.
 
@@ -39,6 +39,7 @@ struct Column {
     name: &'static str,
     /// The SQL value that replaces an unreadable one; `None` deletes the row.
     replacement: Option<&'static str>,
+    version: u32,
     decode: fn(&str) -> serde_json::Result<()>,
 }
 
@@ -81,6 +82,7 @@ const fn column<T: Document<Database>>(
         table,
         name,
         replacement,
+        version: T::VERSION,
         decode: |text| T::decode(text).map(drop),
     }
 }
@@ -141,6 +143,7 @@ async fn unreadable_open_work(
         let rows: Vec<(Stored, String, String)> = select.fetch_all(&mut *connection).await?;
         for (value, id, cluster) in rows {
             if column.check(&value).is_err() {
+                column.refuse_newer(&value)?;
                 found.insert(UnreadableWork {
                     kind,
                     id,
@@ -153,15 +156,18 @@ async fn unreadable_open_work(
 }
 
 pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<()> {
+    let mut unreadable = Vec::new();
+    for column in COLUMNS {
+        let values = column.unreadable(database).await;
+        unreadable.push((column, values.map_err(ControlError::store(DOING))?));
+    }
     // The blocks come first, so that no crash can free anything.
     let open_work = async { unreadable_open_work(&mut database.read.acquire().await?).await };
     for work in open_work.await.map_err(ControlError::store(DOING))? {
         blocks::save(database, &work, blocks::AuditStatus::Unrecorded).await?;
     }
     let file = directory.join(UNREADABLE_FILE);
-    for column in COLUMNS {
-        let values = column.unreadable(database).await;
-        let values = values.map_err(ControlError::store(DOING))?;
+    for (column, values) in unreadable {
         if values.is_empty() {
             continue;
         }
@@ -196,7 +202,23 @@ impl Column {
         query_scalar(AssertSqlSafe(select))
             .for_each(&database.read, check)
             .await?;
+        for value in &unreadable {
+            self.refuse_newer(value)?;
+        }
         Ok(unreadable)
+    }
+
+    /// The document of a newer version is not damaged, and that version still needs it.
+    fn refuse_newer(&self, value: &Stored) -> sqlx::Result<()> {
+        if let Stored::Text(Some(text)) = value
+            && let Ok(envelope) = serde_json::from_str::<Value>(text)
+            && envelope["version"].as_u64() > Some(self.version.into())
+        {
+            return self
+                .check(value)
+                .map_err(|error| sqlx::Error::Configuration(error.into()));
+        }
+        Ok(())
     }
 
     fn save(&self, file: &Path, values: &[Stored]) -> io::Result<()> {

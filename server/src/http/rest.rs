@@ -22,7 +22,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use quorate_api::openapi;
+use quorate_api::{openapi, printable};
 
 use self::call::route;
 use crate::http::{
@@ -130,10 +130,14 @@ async fn description() -> impl IntoResponse {
 async fn refuse_repeated_parameters(request: Request, next: Next) -> Response {
     let query = request.uri().query().unwrap_or_default();
     let mut names = HashSet::new();
-    if !url::form_urlencoded::parse(query.as_bytes())
-        .all(|(name, _)| names.insert(name.into_owned()))
-    {
-        let title = "A parameter is in the URL twice.";
+    let repeated = url::form_urlencoded::parse(query.as_bytes())
+        .map(|(name, _)| name.into_owned())
+        .find(|name| !names.insert(name.clone()));
+    if let Some(name) = repeated {
+        let title = format!(
+            "The parameter `{}` is in the URL twice.",
+            printable(&name, 64)
+        );
         return HttpError::malformed(title, "Send each parameter once.").into_response();
     }
     next.run(request).await

@@ -131,3 +131,19 @@ pub fn printed_command<'a>(text: &'a str, words: &str) -> &'a str {
     let start = start.unwrap_or_else(|| panic!("no `{words}` in: {text}"));
     text[start..].lines().next().unwrap()
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn wrong_names_are_not_taken_for_other_requests() {
+    let console = Running::start().await;
+    let ctl = Ctl::new(&console, AccessRole::Viewer).await;
+    for line in ["show .", "plan show ..", "groups ."] {
+        ctl.expect(2, line).await;
+    }
+    for list in ["plans", "maintenance"] {
+        for (cluster, status) in [("sim", 200), ("typo", 404)] {
+            let request = console.get(&format!("/api/v1/{list}?open=true&cluster={cluster}"));
+            let response = request.bearer_auth(&ctl.token).send().await.unwrap();
+            assert_eq!(response.status(), status, "{list} {cluster}");
+        }
+    }
+}

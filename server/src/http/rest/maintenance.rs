@@ -71,6 +71,13 @@ pub(super) async fn list(call: RestCall<ListMaintenance>) -> RestResult<ListMain
                 .iter()
                 .any(|member| member.cluster.as_str() == cluster)
         });
+        if open.is_empty() {
+            // A misspelled name must not read as "nothing is open".
+            call.console
+                .control
+                .monitor
+                .view_now(&call.operator, cluster)?;
+        }
     }
     Ok(all(open))
 }

@@ -55,6 +55,13 @@ pub(super) async fn list(call: RestCall<ListPlans>) -> RestResult<ListPlans> {
     let mut open = plans.open(&call.operator);
     if let Some(cluster) = &call.query.cluster {
         open.retain(|plan| plan.cluster.as_str() == cluster);
+        if open.is_empty() {
+            // A misspelled name must not read as "nothing is open".
+            call.console
+                .control
+                .monitor
+                .view_now(&call.operator, cluster)?;
+        }
     }
     Ok(all(open))
 }

@@ -330,13 +330,19 @@ fn validate(request: &mut MaintenanceRequest) -> Result<()> {
     request
         .holder
         .as_deref()
-        .map_or(Ok(()), request::validate_name)?;
+        .map_or(Ok(()), request::validate_name)
+        .map_err(|_| {
+            ControlError::invalid(
+                "the holder is not valid",
+                "Use a short name without control characters.",
+            )
+        })?;
     if !(SHORTEST_MS..=LONGEST_MS).contains(&request.duration_ms)
         || request.wait_ms > Some(LONGEST_MS)
     {
         return Err(ControlError::invalid(
             "a maintenance lasts from 1 minute to 7 days, and waits at most 7 days",
-            "Choose times in this range. Repeat the request to extend a maintenance.",
+            "Choose a duration and a wait timeout in this range. Repeat the request to extend a maintenance.",
         ));
     }
     Ok(())
