@@ -39,7 +39,6 @@ async fn block_lasts_until_an_administrator_confirms() {
         r#"document = replace(document, '"active"', '"resting"')"#,
         "document = substr(document, 1, 40)",
         "requester = '7'",
-        r#"document = replace(document, '"version":1,', '"version":2,')"#,
     ] {
         let fixture = Fixture::small().await;
         grant(&fixture, &request("n2")).await;

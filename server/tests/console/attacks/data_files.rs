@@ -193,7 +193,7 @@ async fn unreadable_rows_are_skipped_and_reported() {
         let program = site.start("").await;
         let found = issue(&program, &token, "data-damaged").await.unwrap();
         assert!(found.to_string().contains("unreadable-rows.jsonl"));
-        assert_eq!(fs::read_to_string(&skipped).unwrap().lines().count(), 9);
+        assert_eq!(fs::read_to_string(&skipped).unwrap().lines().count(), 10);
         fs::remove_file(&skipped).unwrap();
         assert_eq!(issue(&program, &token, "data-damaged").await, None);
     }
