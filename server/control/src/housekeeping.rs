@@ -183,7 +183,7 @@ mod tests {
             .await
             .unwrap_err();
         assert!(
-            format!("{error:?}").contains("a newer version of Quorate"),
+            error.to_string().contains("a newer version of Quorate"),
             "{error:?}"
         );
         assert_eq!(column(&database, "tokens", "grants").await, [newer]);

@@ -11,7 +11,8 @@ use std::{
 };
 
 use quorate_database::{
-    Connection, Document, FromValue as _, Query, Value as Stored, query, query_as, query_scalar,
+    Connection, Document, FromValue as _, NewerData, Query, Value as Stored, query, query_as,
+    query_scalar,
 };
 use quorate_model::{
     Change, Event, Grant, Maintenance, Membership, Plan, RestoreTest, UnreadableKind,
@@ -39,7 +40,7 @@ struct Column {
     name: &'static str,
     /// The SQL value that replaces an unreadable one; `None` deletes the row.
     replacement: Option<&'static str>,
-    version: u32,
+    refuse_newer: fn(&[u8]) -> Result<(), NewerData>,
     decode: fn(&str) -> serde_json::Result<()>,
 }
 
@@ -82,7 +83,7 @@ const fn column<T: Document<Database>>(
         table,
         name,
         replacement,
-        version: T::VERSION,
+        refuse_newer: T::refuse_newer,
         decode: |text| T::decode(text).map(drop),
     }
 }
@@ -90,7 +91,7 @@ const fn column<T: Document<Database>>(
 /// The unreadable work that blocks one of `setups` now, or would after the next start. Only reads the store.
 ///
 /// # Errors
-/// If the store in `directory` cannot be read.
+/// If the store in `directory` cannot be read, or has data of a newer version.
 pub async fn unreadable_work(
     setups: &[ClusterSetup],
     directory: &Path,
@@ -99,6 +100,7 @@ pub async fn unreadable_work(
         return Ok(BTreeSet::new());
     };
     let read = async {
+        damaged_values(&mut connection).await?;
         let mut found = unreadable_open_work(&mut connection).await?;
         found.extend(
             blocks::read(&mut connection)
@@ -143,7 +145,6 @@ async fn unreadable_open_work(
         let rows: Vec<(Stored, String, String)> = select.fetch_all(&mut *connection).await?;
         for (value, id, cluster) in rows {
             if column.check(&value).is_err() {
-                column.refuse_newer(&value)?;
                 found.insert(UnreadableWork {
                     kind,
                     id,
@@ -155,22 +156,38 @@ async fn unreadable_open_work(
     Ok(found)
 }
 
-pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<()> {
-    let mut unreadable = Vec::new();
+/// Fails at a document of a newer version: it is not damaged, and that version still needs it.
+async fn damaged_values(
+    connection: &mut Connection,
+) -> sqlx::Result<Vec<(&'static Column, Vec<Stored>)>> {
+    let mut damaged = Vec::new();
     for column in COLUMNS {
-        let values = column.unreadable(database).await;
-        unreadable.push((column, values.map_err(ControlError::store(DOING))?));
+        let values = column.unreadable(connection).await?;
+        for value in &values {
+            if let Stored::Text(Some(text)) = value {
+                (column.refuse_newer)(text.as_bytes())?;
+            }
+        }
+        if !values.is_empty() {
+            damaged.push((column, values));
+        }
     }
+    Ok(damaged)
+}
+
+pub(crate) async fn set_aside(database: &Database, directory: &Path) -> Result<()> {
+    let read = async {
+        let mut connection = database.read.acquire().await?;
+        let damaged = damaged_values(&mut connection).await?;
+        Ok((damaged, unreadable_open_work(&mut connection).await?))
+    };
+    let (damaged, open_work) = read.await.map_err(ControlError::store(DOING))?;
     // The blocks come first, so that no crash can free anything.
-    let open_work = async { unreadable_open_work(&mut database.read.acquire().await?).await };
-    for work in open_work.await.map_err(ControlError::store(DOING))? {
+    for work in open_work {
         blocks::save(database, &work, blocks::AuditStatus::Unrecorded).await?;
     }
     let file = directory.join(UNREADABLE_FILE);
-    for (column, values) in unreadable {
-        if values.is_empty() {
-            continue;
-        }
+    for (column, values) in damaged {
         let table = column.table;
         let rows = values.len();
         tracing::error!(table, rows, "moving unreadable rows to {UNREADABLE_FILE}");
@@ -189,7 +206,7 @@ impl Column {
         }
     }
 
-    async fn unreadable(&self, database: &Database) -> sqlx::Result<Vec<Stored>> {
+    async fn unreadable(&self, connection: &mut Connection) -> sqlx::Result<Vec<Stored>> {
         let table = self.table;
         let name = self.name;
         let select = format!("SELECT {name} FROM {table} WHERE {name} IS NOT NULL");
@@ -200,25 +217,9 @@ impl Column {
             }
         };
         query_scalar(AssertSqlSafe(select))
-            .for_each(&database.read, check)
+            .for_each(connection, check)
             .await?;
-        for value in &unreadable {
-            self.refuse_newer(value)?;
-        }
         Ok(unreadable)
-    }
-
-    /// The document of a newer version is not damaged, and that version still needs it.
-    fn refuse_newer(&self, value: &Stored) -> sqlx::Result<()> {
-        if let Stored::Text(Some(text)) = value
-            && let Ok(envelope) = serde_json::from_str::<Value>(text)
-            && envelope["version"].as_u64() > Some(self.version.into())
-        {
-            return self
-                .check(value)
-                .map_err(|error| sqlx::Error::Configuration(error.into()));
-        }
-        Ok(())
     }
 
     fn save(&self, file: &Path, values: &[Stored]) -> io::Result<()> {

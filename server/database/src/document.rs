@@ -7,7 +7,7 @@ use serde::{
     de::{DeserializeOwned, Error as _, IgnoredAny},
 };
 
-use crate::replace_file;
+use crate::{NewerData, replace_file};
 
 /// A type that is stored as JSON. Implement it only with [`documents!`](crate::documents).
 ///
@@ -39,22 +39,23 @@ pub trait Document<Owner>: Serialize + DeserializeOwned {
     /// If it is damaged, or has a newer version.
     fn decode(stored: impl AsRef<[u8]>) -> serde_json::Result<Self> {
         let stored = stored.as_ref();
-        let (version, data) = match serde_json::from_slice::<Envelope<Self>>(stored) {
-            Ok(envelope) => (envelope.version, Ok(envelope.data)),
+        match serde_json::from_slice::<Envelope<Self>>(stored) {
+            Ok(envelope) if envelope.version <= Self::VERSION => Ok(envelope.data),
             // A newer version explains the error better than the field that differs.
-            Err(error) => {
-                let envelope: Envelope<IgnoredAny> = serde_json::from_slice(stored)?;
-                (envelope.version, Err(error))
+            decoded => {
+                Self::refuse_newer(stored).map_err(serde_json::Error::custom)?;
+                decoded.map(|envelope| envelope.data)
             }
-        };
-        if version > Self::VERSION {
-            return Err(serde_json::Error::custom(format!(
-                "a newer version of Quorate saved this document ({}, version {version}). This one reads up to version {}. Upgrade Quorate",
-                Self::NAME,
-                Self::VERSION
-            )));
         }
-        data
+    }
+
+    /// # Errors
+    /// If it has a newer version. A damaged document passes.
+    fn refuse_newer(stored: &[u8]) -> Result<(), NewerData> {
+        let Ok(envelope) = serde_json::from_slice::<Envelope<IgnoredAny>>(stored) else {
+            return Ok(());
+        };
+        NewerData::refuse(Self::NAME, envelope.version.into(), Self::VERSION.into())
     }
 }
 

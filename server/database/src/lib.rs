@@ -64,6 +64,33 @@ pub fn unsigned(value: i64) -> u64 {
     u64::try_from(value).unwrap_or(0)
 }
 
+/// The data is intact, and only a newer version of Quorate can read it.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error(
+    "a newer version of Quorate saved this data ({name}, version {found}). This one reads up to version {known}"
+)]
+pub struct NewerData {
+    /// The name of the schema or document.
+    name: &'static str,
+    found: u64,
+    known: u64,
+}
+
+impl NewerData {
+    fn refuse(name: &'static str, found: u64, known: u64) -> Result<(), Self> {
+        if found > known {
+            return Err(Self { name, found, known });
+        }
+        Ok(())
+    }
+}
+
+impl From<NewerData> for sqlx::Error {
+    fn from(error: NewerData) -> Self {
+        Self::Configuration(Box::new(error))
+    }
+}
+
 /// An error that the operator has to fix. `text` must contain no secret.
 fn misconfigured(text: impl Into<String>) -> sqlx::Error {
     sqlx::Error::Configuration(text.into().into())

@@ -1,6 +1,6 @@
 //! Tables as numbered migrations, written once for both databases.
 
-use crate::{Connection, dialect, misconfigured, query, query_scalar, signed};
+use crate::{Connection, NewerData, dialect, query, query_scalar, signed};
 
 /// The table of [`crate::probe`].
 const PROBE: &str = "CREATE TABLE probe (filling BLOB) STRICT;";
@@ -82,7 +82,7 @@ impl Schema {
     /// Migrates the database to the current version in one transaction.
     ///
     /// # Errors
-    /// `Configuration` for a database of a newer version, or an error of the database.
+    /// [`NewerData`], or an error of the database.
     pub async fn migrate(&self, connection: &mut Connection) -> sqlx::Result<()> {
         let mut transaction = connection.begin().await?;
         self.migrate_in(&mut transaction).await?;
@@ -94,13 +94,8 @@ impl Schema {
         if is_postgres {
             create_common_tables(transaction).await?;
         }
-        let done = self.version(transaction).await?;
-        let done = usize::try_from(done).unwrap_or(usize::MAX);
-        let missing = self.migrations.get(done..);
-        let missing = missing.ok_or_else(|| {
-            misconfigured("the database was created by a newer version of Quorate")
-        })?;
-        if done == 0 && !is_postgres {
+        let missing = self.missing_migrations(transaction).await?;
+        if missing.len() == self.migrations.len() && !is_postgres {
             transaction.script(PROBE).await?;
         }
         for migration in missing {
@@ -117,6 +112,21 @@ impl Schema {
             [] => Ok(()),
             _ => self.set_version(transaction, self.migrations.len()).await,
         }
+    }
+
+    /// Only reads the database.
+    ///
+    /// # Errors
+    /// [`NewerData`], or an error of the database.
+    pub async fn missing_migrations(
+        &self,
+        connection: &mut Connection,
+    ) -> sqlx::Result<&[Migration]> {
+        let done = self.version(connection).await?;
+        let known = self.migrations.len().try_into().unwrap_or(u64::MAX);
+        NewerData::refuse(self.name, done, known)?;
+        let done = usize::try_from(done).unwrap_or(usize::MAX);
+        Ok(self.migrations.get(done..).unwrap_or_default())
     }
 
     /// The number of migrations that the database has.

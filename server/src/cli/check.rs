@@ -93,13 +93,10 @@ async fn check(configuration: &Configuration) -> anyhow::Result<Vec<CheckLine>> 
             "That needs a copy in a file on another disk, or in object storage that Quorate can read.",
         )));
     }
-    let unreadable = match diagnoses.saved_state_error {
-        Some(error) => Err(error),
-        None => unreadable_work(&setups, &configuration.data_dir).await,
-    };
-    match unreadable {
-        Ok(found) => lines.extend(found.iter().map(CheckLine::of_unreadable)),
-        Err(error) => lines.push(saved_state_line(error, configuration)),
+    let unreadable = unreadable_work(&setups, &configuration.data_dir).await;
+    match (unreadable, diagnoses.saved_state_error) {
+        (Ok(found), None) => lines.extend(found.iter().map(CheckLine::of_unreadable)),
+        (Err(error), _) | (_, Some(error)) => lines.push(saved_state_line(error, configuration)),
     }
     for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses.clusters) {
         lines.extend(cluster_lines(cluster, diagnosis));
@@ -127,11 +124,15 @@ fn saved_state_line(error: ControlError, configuration: &Configuration) -> Check
     if let ControlError::StoreDamaged { .. } = error {
         return CheckLine::new(CheckMark::Failure, "server.data_dir", error.to_string());
     }
-    let why = anyhow::Error::from(error);
     let (subject, location) = match configuration.database {
         Some(_) => ("database", "PostgreSQL"),
         None => ("server.data_dir", "the data directory"),
     };
+    if let ControlError::NewerData(_) = error {
+        return CheckLine::new(CheckMark::Failure, subject, error.to_string())
+            .with_hint(Some(error.problem().hint.as_str()));
+    }
+    let why = anyhow::Error::from(error);
     let text = format!(
         "Cannot read the saved state ({why:#}), so this check can miss a split or a restore. Run it with sudo, and check {location}."
     );

@@ -20,8 +20,8 @@ pub fn failed(error: &anyhow::Error) -> Exit {
     causes.dedup_by(|cause, before| before.ends_with(cause.as_str()));
     print_failure(&causes.join(": "));
     match error.downcast_ref::<ControlError>() {
-        Some(ControlError::Invalid { hint, .. }) => {
-            print_error(format!("quorate: {hint}"));
+        Some(error @ (ControlError::Invalid { .. } | ControlError::NewerData(_))) => {
+            print_error(format!("quorate: {}", error.problem().hint));
         }
         Some(ControlError::Store { .. }) => print_error(format!("quorate: {CHECK_DATABASE}")),
         _ => {}

@@ -223,7 +223,8 @@ pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<Conn
     if let Some(postgres) = postgres_of(directory)? {
         let connect = async {
             let mut connection = postgres.connect().await?;
-            let has_tables = SCHEMA.version(&mut connection).await? > 0;
+            let missing = SCHEMA.missing_migrations(&mut connection).await?;
+            let has_tables = missing.len() < SCHEMA.migrations.len();
             Ok(has_tables.then_some(connection))
         };
         return connect.await.map_err(ControlError::store(CONNECTING));
@@ -239,6 +240,10 @@ pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<Conn
     let connection = sqlite::connect(&sqlite::read_only(&file).immutable(is_closed)).await;
     let mut connection = connection.map_err(ControlError::store(OPENING))?;
     require_intact(&mut connection, CHECK_ALL_PAGES.to_owned()).await?;
+    SCHEMA
+        .missing_migrations(&mut connection)
+        .await
+        .map_err(ControlError::store(OPENING))?;
     require_intact_sign_in_tables(&mut connection).await?;
     Ok(Some(connection))
 }

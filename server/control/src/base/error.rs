@@ -1,6 +1,7 @@
 //! Errors of the use cases, and their translation to the public problem format.
 
 use quorate_audit_log::LogError;
+use quorate_database::NewerData;
 use quorate_domain::text::{CHECK_DATABASE, CONFIRM_RESTORE};
 use quorate_model::{ChangeState, Check, Level, Problem, StopPreview};
 
@@ -74,6 +75,8 @@ pub enum ControlError {
         quorate_domain::text::DATABASE_FIX
     )]
     StoreDamaged { found: String },
+    #[error(transparent)]
+    NewerData(NewerData),
     #[error("cannot use {path}")]
     File {
         path: String,
@@ -265,6 +268,11 @@ impl ControlError {
                 "store-unavailable",
                 format!("{CHECK_DATABASE} Quorate's log has the cause."),
             ),
+            Self::NewerData(_) => (
+                503,
+                "store-unavailable",
+                "The data is intact. Install the newer version again.".to_owned(),
+            ),
             Self::File { .. } => (
                 500,
                 "file-unavailable",
@@ -288,7 +296,11 @@ impl ControlError {
     /// Wraps an error of the store while `doing`, for `map_err`.
     pub(crate) fn store(doing: &'static str) -> impl FnOnce(sqlx::Error) -> Self {
         move |source| {
-            if quorate_database::sqlite::is_damage(&source) {
+            if let sqlx::Error::Configuration(cause) = &source
+                && let Some(newer) = cause.downcast_ref::<NewerData>()
+            {
+                Self::NewerData(newer.clone())
+            } else if quorate_database::sqlite::is_damage(&source) {
                 Self::StoreDamaged {
                     found: source.to_string(),
                 }

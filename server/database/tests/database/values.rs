@@ -110,7 +110,7 @@ fn documents_need_a_known_version() {
     for newer in [r#"{"version":3,"data":"a"}"#, r#"{"version":3,"data":7}"#] {
         assert_eq!(
             String::decode(newer).unwrap_err().to_string(),
-            "a newer version of Quorate saved this document (note, version 3). This one reads up to version 2. Upgrade Quorate"
+            "a newer version of Quorate saved this data (note, version 3). This one reads up to version 2"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! The advice for an unreadable maintenance and for an unreadable pause of policies.
+//! The advice for an unreadable maintenance, an unreadable pause of policies, and data of a newer version.
 
 use quorate_model::{AccessRole, PolicyMode};
 use quorate_test_base::{stored::Part, wait};
@@ -18,14 +18,32 @@ fn ctl_at(address: &str, token: &str) -> Ctl {
     ctl
 }
 
-async fn check(site: &Site, code: i32) -> String {
+async fn run(site: &Site, subcommand: &str, code: i32) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command
-        .args(["check", "--config"])
-        .arg(site.configuration());
+        .args([subcommand, "--config"])
+        .arg(site.configuration())
+        .kill_on_drop(true);
     let output = command.output().await.unwrap();
     assert_eq!(output.status.code(), Some(code), "{output:?}");
-    String::from_utf8(output.stdout).unwrap()
+    String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn serve_and_check_name_data_of_a_newer_version() {
+    let newer_document = r#"UPDATE tokens SET grants = '{"version":99,"data":[]}'"#;
+    let newer_schema = "PRAGMA user_version = 99";
+    for statement in [newer_document, newer_schema] {
+        let site = Site::new("");
+        site.account(ADMIN, AccessRole::Admin).await;
+        Part::Store.execute(&site.data(), statement).await;
+        for subcommand in ["serve", "check"] {
+            let printed = run(&site, subcommand, 1).await;
+            assert!(printed.contains("version 99"), "{printed}");
+            assert!(printed.contains("Install the newer version"), "{printed}");
+            assert!(!printed.contains("Check the disk"), "{printed}");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -34,12 +52,12 @@ async fn unreadable_maintenance_blocks_until_printed_command() {
     let token = site.account(ADMIN, AccessRole::Admin).await;
     let row = "INSERT INTO maintenance VALUES ('m', 'sim', 1, '{', '{')";
     Part::Store.execute(&site.data(), row).await;
-    let before_start = check(&site, 1).await;
+    let before_start = run(&site, "check", 1).await;
 
     let program = site.start("").await;
     let ctl = ctl_at(&program.address, &token);
     let commands = ctl.advised_commands("work-unreadable").await;
-    for printed in [before_start, check(&site, 1).await] {
+    for printed in [before_start, run(&site, "check", 1).await] {
         assert_eq!(commands, [printed_command(&printed, "unblock")]);
     }
     let shown = ctl.expect(0, &format!("{} --dry-run", commands[0])).await;
@@ -48,7 +66,7 @@ async fn unreadable_maintenance_blocks_until_printed_command() {
     ctl.expect(3, stop).await;
     ctl.expect(0, &commands[0]).await;
     ctl.expect(0, stop).await;
-    check(&site, 0).await;
+    run(&site, "check", 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
