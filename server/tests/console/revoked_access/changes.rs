@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_model::{
-    AccessRole, ClusterSelector,
+    AccessRole, ClusterSelector, Verdict,
     audit::{EntryKind, Outcome},
 };
 use quorate_test_base::wait;
@@ -17,6 +17,13 @@ async fn slow(poll: Duration) -> Running {
     let console = Running::start().await;
     console.cluster.status_timeout(poll);
     console.cluster.freeze("n4");
+    // A status that gets worse between a preview and its change refuses the change.
+    let actor = console.control.access.command_line_operator();
+    wait::until("n4 has its issue", wait::DEFAULT, async || {
+        let view = console.control.monitor.view(&actor, "sim").await.unwrap();
+        view.verdict == Verdict::AtRisk
+    })
+    .await;
     console
 }
 
