@@ -186,10 +186,12 @@ impl Program {
         PathBuf::from(format!("/proc/{}/{file}", self.child.id()))
     }
 
-    /// Memory in use, in bytes.
+    /// Allocated memory in use, in bytes. It leaves out the code, which is far larger in a test build.
     pub fn memory(&self) -> u64 {
         let status = std::fs::read_to_string(self.process("status")).unwrap();
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+        let line = status
+            .lines()
+            .find_map(|line| line.strip_prefix("RssAnon:"));
         let kilobytes: u64 = line
             .unwrap()
             .trim()
