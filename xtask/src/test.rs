@@ -16,7 +16,7 @@ use std::{
 };
 
 use anyhow::{anyhow, ensure};
-use parts::{PARTS, Part, Suite};
+use parts::{LOAD_TESTS, PARTS, Part, Suite};
 use status::{Checkout, PartResult};
 use summary::{Outcome, Summary, TestResult};
 
@@ -161,7 +161,15 @@ fn run_default(workspace: &Workspace, selection: Selection, summary: &mut Summar
 
 fn run_soak(workspace: &Workspace, selection: Selection, summary: &mut Summary) {
     truth_table::clear(workspace);
-    for suite in [ALL_RUST_TESTS, Suite::Go] {
+    summary.stage("Rust tests", |summary| {
+        rust::run(
+            workspace,
+            selection,
+            &format!("not ({LOAD_TESTS})"),
+            summary,
+        )
+    });
+    for suite in [Suite::Load, Suite::Go] {
         run_suite(workspace, selection, suite, summary);
     }
     summary.stage("truth table", |_| truth_table::print(workspace));
@@ -235,6 +243,7 @@ fn run_suite(workspace: &Workspace, selection: Selection, suite: Suite, summary:
                 rust::run(workspace, selection, &parts::other_rust_tests(), summary)
             });
         }
+        Suite::Load => run_load_tests(workspace, selection, summary),
         Suite::RustOnPostgresql => {
             summary.stage("Rust tests on PostgreSQL", |summary| {
                 rust::run_on_postgresql(workspace, selection, summary)
@@ -257,6 +266,20 @@ fn run_suite(workspace: &Workspace, selection: Selection, suite: Suite, summary:
                 });
             }
         }
+    }
+}
+
+/// Builds the release only if a load test is selected.
+fn run_load_tests(workspace: &Workspace, selection: Selection, summary: &mut Summary) {
+    let is_selected = summary.stage("list load tests", |_| {
+        rust::selects_load_test(workspace, selection)
+    });
+    if is_selected == Some(true)
+        && let Some(program) = summary.stage(RELEASE_BUILD, |_| compile::release(workspace))
+    {
+        summary.stage("load tests", |summary| {
+            rust::run_load_tests(workspace, selection, &program, summary)
+        });
     }
 }
 

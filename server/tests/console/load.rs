@@ -1,5 +1,8 @@
 //! A viewer, and then 1,000 addresses without an account, send as many requests as they can. Meanwhile an
 //! administrator signs in and changes a cluster.
+//!
+//! The limits are those of the release build, which `cargo xtask test` names in `QUORATE_TEST_PROGRAM`. The code of
+//! the test build alone takes half of the memory limit.
 
 use std::{
     net::Ipv4Addr,
@@ -27,8 +30,7 @@ const LONG: Duration = Duration::from_secs(60);
 /// A round lasts until the attackers got more than this many responses. On a busy machine, they start late.
 const MIN_ANSWERS: u64 = 100;
 const ADDRESSES: u32 = 1_000;
-/// 200 MB in all, less the 80 MB that the released program may have.
-const MAX_MEMORY: u64 = 120 * 1024 * 1024;
+const MAX_MEMORY: u64 = 200 * 1024 * 1024;
 const MAX_AUDIT: u64 = 1024 * 1024;
 const WRONG: &str = "name=admin-1&password=wrong-wrong-wrong";
 

@@ -82,7 +82,9 @@ impl Site {
         let log = std::fs::File::create(self.0.path().join("log")).unwrap();
         let mut command = Command::new("sh");
         command.args(["-c", &format!("{first}\nexec \"$@\""), "sh"]);
-        command.args([env!("CARGO_BIN_EXE_quorate"), "serve", "--config"]);
+        let executable = std::env::var_os("QUORATE_TEST_PROGRAM")
+            .unwrap_or_else(|| env!("CARGO_BIN_EXE_quorate").into());
+        command.arg(executable).args(["serve", "--config"]);
         command.arg(self.configuration());
         command
             .stdin(Stdio::null())
@@ -186,12 +188,10 @@ impl Program {
         PathBuf::from(format!("/proc/{}/{file}", self.child.id()))
     }
 
-    /// Allocated memory in use, in bytes. It leaves out the code, which is far larger in a test build.
+    /// Memory in use, in bytes.
     pub fn memory(&self) -> u64 {
         let status = std::fs::read_to_string(self.process("status")).unwrap();
-        let line = status
-            .lines()
-            .find_map(|line| line.strip_prefix("RssAnon:"));
+        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
         let kilobytes: u64 = line
             .unwrap()
             .trim()

@@ -1,5 +1,8 @@
 //! The parts of the full tier. Each takes about 20 minutes or less on two cores, after the build.
 
+/// These tests have limits for memory and time, which only the release build has to meet.
+pub const LOAD_TESTS: &str = "binary_id(=quorate::console) & test(/^load::/)";
+
 /// Tests that run together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Suite {
@@ -12,6 +15,8 @@ pub enum Suite {
     Rust(&'static str),
     /// The Rust tests that are in no filterset of any part, so that none is left out.
     OtherRust,
+    /// [`LOAD_TESTS`], against the release build.
+    Load,
     RustOnPostgresql,
     Go,
     Journeys,
@@ -76,13 +81,14 @@ pub const PARTS: &[Part] = &[
         suites: &[
             Suite::Rust("binary(=full) & test(/^chart::/)"),
             Suite::Packages,
+            Suite::Load,
         ],
     },
 ];
 
 /// The filterset of [`Suite::OtherRust`].
 pub fn other_rust_tests() -> String {
-    let mut rest = "all()".to_owned();
+    let mut rest = format!("all() - ({LOAD_TESTS})");
     for suite in PARTS.iter().flat_map(|part| part.suites) {
         if let Suite::Rust(tests) = suite {
             rest.push_str(&format!(" - ({tests})"));

@@ -1,13 +1,15 @@
 //! Builds the Rust tests and runs them with cargo-nextest. One build compiles and lints them, with the
 //! same features for all tiers.
 
-use std::{collections::HashMap, fs, process::Command, thread};
+use std::{collections::HashMap, fs, path::Path, process::Command, thread};
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
 use super::{
-    Database, Selection, seeds,
+    Database, Selection,
+    parts::LOAD_TESTS,
+    seeds,
     summary::{Outcome, Summary, TestResult},
 };
 use crate::{
@@ -48,7 +50,7 @@ const DEFAULT_TARGETS: [&str; 6] = [
 /// The tests that keep a core busy. They run before all others, because they would cause elections in real
 /// clusters.
 const COMPUTING: &str = "kind(lib) | binary(=plans) | test(mutated::) \
-    | test(/^(backups::under_load|load|password_guessing|refusals)::/)";
+    | test(/^(backups::under_load|password_guessing|refusals)::/)";
 /// `.config/nextest.toml` says how many slots each test takes.
 const SLOTS_PER_CORE: usize = 5;
 
@@ -62,6 +64,8 @@ struct Pass<'a> {
     tests: &'a str,
     /// Whether soak tests run: a value of `--run-ignored`.
     run_ignored: &'a str,
+    /// Replaces the test build of `quorate serve`.
+    program: Option<&'a Path>,
 }
 
 /// Compiles the tests and the programs that they start.
@@ -230,6 +234,28 @@ pub fn run_on_postgresql(
     pass.run(workspace, |result| summary.add(result))
 }
 
+/// # Errors
+/// If cargo-nextest fails.
+pub fn selects_load_test(workspace: &Workspace, selection: Selection) -> anyhow::Result<bool> {
+    let list = step::read(&mut Pass::load_tests(selection).nextest(workspace, "list"))?;
+    Ok(!list.trim().is_empty())
+}
+
+/// # Errors
+/// If cargo-nextest fails.
+pub fn run_load_tests(
+    workspace: &Workspace,
+    selection: Selection,
+    program: &Path,
+    summary: &mut Summary,
+) -> anyhow::Result<()> {
+    let pass = Pass {
+        program: Some(program),
+        ..Pass::load_tests(selection)
+    };
+    pass.run(workspace, |result| summary.add(result))
+}
+
 impl<'a> Pass<'a> {
     const fn new(selection: Selection<'a>) -> Self {
         Self {
@@ -238,6 +264,16 @@ impl<'a> Pass<'a> {
             database: Database::Sqlite,
             tests: "all()",
             run_ignored: "default",
+            program: None,
+        }
+    }
+
+    fn load_tests(selection: Selection<'a>) -> Self {
+        let is_soak = selection.tier == Tier::Soak;
+        Self {
+            tests: LOAD_TESTS,
+            run_ignored: if is_soak { "all" } else { "default" },
+            ..Self::new(selection)
         }
     }
 
@@ -247,6 +283,9 @@ impl<'a> Pass<'a> {
         command.args(["nextest", action, "--profile", profile(tier, self.database)]);
         self.database.select(&mut command);
         seeds::select(&mut command, seed);
+        if let Some(program) = self.program {
+            command.env("QUORATE_TEST_PROGRAM", program);
+        }
         select_targets(workspace, tier, self.packages, &mut command)
             .args(["--cargo-quiet", "--filterset", self.tests])
             .args(["--run-ignored", self.run_ignored])
