@@ -100,6 +100,7 @@ pub async fn unreadable_work(
         return Ok(BTreeSet::new());
     };
     let read = async {
+        // Otherwise the work of a newer version would count as damaged.
         damaged_values(&mut connection).await?;
         let mut found = unreadable_open_work(&mut connection).await?;
         found.extend(

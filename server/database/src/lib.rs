@@ -64,7 +64,7 @@ pub fn unsigned(value: i64) -> u64 {
     u64::try_from(value).unwrap_or(0)
 }
 
-/// The data is intact, and only a newer version of Quorate can read it.
+/// Stored data has a version number that this program does not know.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error(
     "a newer version of Quorate saved this data ({name}, version {found}). This one reads up to version {known}"

@@ -240,6 +240,7 @@ pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<Conn
     let connection = sqlite::connect(&sqlite::read_only(&file).immutable(is_closed)).await;
     let mut connection = connection.map_err(ControlError::store(OPENING))?;
     require_intact(&mut connection, CHECK_ALL_PAGES.to_owned()).await?;
+    // Refuses a newer schema, whose tables the next check could take for damaged.
     SCHEMA
         .missing_migrations(&mut connection)
         .await

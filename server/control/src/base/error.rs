@@ -271,7 +271,7 @@ impl ControlError {
             Self::NewerData(_) => (
                 503,
                 "store-unavailable",
-                "The data is intact. Install the newer version again.".to_owned(),
+                "Install the newer version again. To stay with this one, restore the backup from before the upgrade.".to_owned(),
             ),
             Self::File { .. } => (
                 500,
@@ -296,9 +296,7 @@ impl ControlError {
     /// Wraps an error of the store while `doing`, for `map_err`.
     pub(crate) fn store(doing: &'static str) -> impl FnOnce(sqlx::Error) -> Self {
         move |source| {
-            if let sqlx::Error::Configuration(cause) = &source
-                && let Some(newer) = cause.downcast_ref::<NewerData>()
-            {
+            if let Some(newer) = newer_data(&source) {
                 Self::NewerData(newer.clone())
             } else if quorate_database::sqlite::is_damage(&source) {
                 Self::StoreDamaged {
@@ -338,8 +336,20 @@ fn named(name: &str) -> String {
     }
 }
 
+fn newer_data(error: &sqlx::Error) -> Option<&NewerData> {
+    match error {
+        sqlx::Error::Configuration(cause) => cause.downcast_ref(),
+        _ => None,
+    }
+}
+
 impl From<LogError> for ControlError {
     fn from(error: LogError) -> Self {
+        if let LogError::Unavailable { source } | LogError::Read { source } = &error
+            && let Some(newer) = newer_data(source)
+        {
+            return Self::NewerData(newer.clone());
+        }
         match error {
             LogError::NotFound { what, name } => Self::not_found(what, &name),
             LogError::Invalid { what, hint } => Self::Invalid { what, hint },

@@ -18,10 +18,12 @@ fn ctl_at(address: &str, token: &str) -> Ctl {
     ctl
 }
 
-async fn run(site: &Site, subcommand: &str, code: i32) -> String {
+async fn run(site: &Site, arguments: &str, code: i32) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command
-        .args([subcommand, "--config"])
+        .args(arguments.split(' '))
+        .current_dir(site.configuration().parent().unwrap())
+        .arg("--config")
         .arg(site.configuration())
         .kill_on_drop(true);
     let output = command.output().await.unwrap();
@@ -30,19 +32,27 @@ async fn run(site: &Site, subcommand: &str, code: i32) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn serve_and_check_name_data_of_a_newer_version() {
+async fn newer_data_is_refused_until_backup_is_restored() {
     let newer_document = r#"UPDATE tokens SET grants = '{"version":99,"data":[]}'"#;
     let newer_schema = "PRAGMA user_version = 99";
-    for statement in [newer_document, newer_schema] {
+    for (part, statement, subcommands) in [
+        (Part::Store, newer_document, &["serve", "check"][..]),
+        (Part::Store, newer_schema, &["serve", "check"]),
+        (Part::AuditLog, newer_schema, &["serve"]),
+    ] {
         let site = Site::new("");
         site.account(ADMIN, AccessRole::Admin).await;
-        Part::Store.execute(&site.data(), statement).await;
-        for subcommand in ["serve", "check"] {
+        run(&site, "backup --out backup.tar.gz", 0).await;
+        part.execute(&site.data(), statement).await;
+        for subcommand in subcommands {
             let printed = run(&site, subcommand, 1).await;
             assert!(printed.contains("version 99"), "{printed}");
-            assert!(printed.contains("Install the newer version"), "{printed}");
+            assert!(printed.contains("restore the backup"), "{printed}");
             assert!(!printed.contains("Check the disk"), "{printed}");
         }
+        run(&site, "restore backup.tar.gz", 0).await;
+        run(&site, "audit acknowledge --reason downgrade", 0).await;
+        site.start("").await;
     }
 }
 
