@@ -13,7 +13,7 @@ use std::{
 
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use quorate_driver_api::Depth;
-use quorate_model::{Answer, Observation};
+use quorate_model::{Answer, MemberId, Note, Observation};
 use url::Url;
 
 use super::{
@@ -39,6 +39,33 @@ struct PulseState<B: Backend> {
     settles_at: Instant,
     /// Counts the resets.
     generation: u64,
+    disagreement: Option<Disagreement>,
+}
+
+/// Members had another membership than the leader in the last complete poll. A pulse cannot see the end of that,
+/// and most often a change was still being replicated. So pulses repeat it only for as long as it has lasted so far.
+struct Disagreement {
+    members: Vec<MemberId>,
+    since: Instant,
+    expires_at: Instant,
+}
+
+impl Disagreement {
+    fn find(observation: &Observation, before: Option<Self>) -> Option<Self> {
+        let members = observation.notes.iter().find_map(|note| match note {
+            Note::ViewsDiffer { members } => Some(members.clone()),
+            _ => None,
+        })?;
+        let now = Instant::now();
+        let since = before
+            .filter(|before| before.members == members)
+            .map_or(now, |before| before.since);
+        Some(Self {
+            members,
+            since,
+            expires_at: now + now.saturating_duration_since(since),
+        })
+    }
 }
 
 struct LastPoll<B: Backend> {
@@ -56,6 +83,7 @@ impl<B: Backend> Default for Pulse<B> {
             last: None,
             settles_at: Instant::now(),
             generation: 0,
+            disagreement: None,
         }))
     }
 }
@@ -84,6 +112,8 @@ impl<B: Backend> Pulse<B> {
         let observation = complete.observation(backend);
         complete.remove_duplicates(backend);
         self.store(generation, Some(complete));
+        let mut state = self.state();
+        state.disagreement = Disagreement::find(&observation, state.disagreement.take());
         observation
     }
 
@@ -105,8 +135,15 @@ impl<B: Backend> Pulse<B> {
     /// The last poll, unless the members may still be reporting a change.
     fn settled(&self) -> Option<Arc<LastPoll<B>>> {
         let state = self.state();
-        let last = state.last.clone();
-        last.filter(|_| state.settles_at <= Instant::now())
+        let now = Instant::now();
+        let is_expired = state
+            .disagreement
+            .as_ref()
+            .is_some_and(|found| found.expires_at <= now);
+        state
+            .last
+            .clone()
+            .filter(|_| state.settles_at <= now && !is_expired)
     }
 
     /// Never hold the lock across an await.

@@ -277,3 +277,27 @@ async fn pulse_shows_progress_of_unsealing() {
         assert_eq!(progress(&observation), expected, "{seal}");
     }
 }
+
+#[tokio::test]
+async fn pulse_does_not_repeat_membership_that_was_still_replicating() {
+    let recorded = Recorded::start(Kind::Openbao).await;
+    let replay = &recorded.replay;
+    let driver = recorded.driver();
+    driver.observe(DEADLINE).await;
+    let differs = |note: &Note| matches!(note, Note::ViewsDiffer { .. });
+    let current = replay.response("n2", CONFIGURATION);
+    let mut before_promotion = current.clone();
+    before_promotion["body"]["data"]["config"]["servers"][2]["voter"] = json!(false);
+    replay.set_response("n2", CONFIGURATION, before_promotion);
+    assert!(driver.observe(DEADLINE).await.notes.iter().any(differs));
+
+    replay.set_response("n2", CONFIGURATION, current);
+    let context = PollContext::default();
+    let notes = driver.poll(Depth::Pulse, &context, DEADLINE).await.notes;
+    assert!(!notes.iter().any(differs), "{notes:?}");
+
+    let skipped = replay.requests().len();
+    driver.poll(Depth::Pulse, &context, DEADLINE).await;
+    let mut sent = replay.requests().into_iter().skip(skipped);
+    assert!(!sent.any(|request| request.line == CONFIGURATION));
+}
