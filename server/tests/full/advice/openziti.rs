@@ -59,6 +59,11 @@ async fn adding_confirms_connected_controller() {
     }
     let driver = quorate_drivers::connect(cluster.connection(&["n1", "n2"])).unwrap();
     let console = Console::start_without_waiting(Kind::Openziti, driver, |_| {}).await;
+    // A slow first poll may not confirm the leader, and then no change is offered.
+    let has_leader = |view: &Value| view["leader"]["status"] == "agreed";
+    console
+        .wait_for_view("the leader is confirmed", 60, has_leader)
+        .await;
     let words = "add it as a learner";
     let steps = next_steps(&console, "member-unconfirmed", Some("n5"), words).await;
     let add = offered(&steps[0], String::new).unwrap();
