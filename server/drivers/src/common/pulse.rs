@@ -43,7 +43,7 @@ struct PulseState<B: Backend> {
 }
 
 /// Members had another membership than the leader in the last complete poll. A pulse cannot see the end of that,
-/// and most often a change was still being replicated. So pulses repeat it only for as long as it has lasted so far.
+/// and most often a change was still being replicated. So it is read again with exponential backoff.
 struct Disagreement {
     members: Vec<MemberId>,
     since: Instant,
@@ -51,12 +51,11 @@ struct Disagreement {
 }
 
 impl Disagreement {
-    fn find(observation: &Observation, before: Option<Self>) -> Option<Self> {
-        let members = observation.notes.iter().find_map(|note| match note {
+    fn find(notes: &[Note], before: Option<Self>, now: Instant) -> Option<Self> {
+        let members = notes.iter().find_map(|note| match note {
             Note::ViewsDiffer { members } => Some(members.clone()),
             _ => None,
         })?;
-        let now = Instant::now();
         let since = before
             .filter(|before| before.members == members)
             .map_or(now, |before| before.since);
@@ -113,7 +112,8 @@ impl<B: Backend> Pulse<B> {
         complete.remove_duplicates(backend);
         self.store(generation, Some(complete));
         let mut state = self.state();
-        state.disagreement = Disagreement::find(&observation, state.disagreement.take());
+        let before = state.disagreement.take();
+        state.disagreement = Disagreement::find(&observation.notes, before, Instant::now());
         observation
     }
 
@@ -258,4 +258,32 @@ fn has_changed<S: NodeStatus>(last: &NodeResponse<S>, now: &NodeResponse<S>) -> 
             || S::leads_as(last) != S::leads_as(now)
             || S::names_leader(last) != S::names_leader(now)
             || S::version(last) != S::version(now))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backoff_doubles_while_the_same_members_disagree() {
+        let start = Instant::now();
+        let at = |seconds| start + Duration::from_secs(seconds);
+        let mut found = None;
+        for (now, member, expires) in [
+            (0, Some("n2"), Some(0)),
+            (1, Some("n2"), Some(2)),
+            (2, Some("n2"), Some(4)),
+            (4, Some("n2"), Some(8)),
+            (8, Some("n3"), Some(8)),
+            (9, None, None),
+            (10, Some("n3"), Some(10)),
+        ] {
+            let note = member.map(|member| Note::ViewsDiffer {
+                members: vec![MemberId::from(member)],
+            });
+            found = Disagreement::find(note.as_slice(), found, at(now));
+            let expires_at = found.as_ref().map(|found| found.expires_at);
+            assert_eq!(expires_at, expires.map(at), "after {now} s");
+        }
+    }
 }
