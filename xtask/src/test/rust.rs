@@ -235,10 +235,15 @@ pub fn run_on_postgresql(
 }
 
 /// # Errors
-/// If cargo-nextest fails.
+/// If cargo-nextest fails, or finds no load test although there is no filter.
 pub fn selects_load_test(workspace: &Workspace, selection: Selection) -> anyhow::Result<bool> {
     let list = step::read(&mut Pass::load_tests(selection).nextest(workspace, "list"))?;
-    Ok(!list.trim().is_empty())
+    let is_selected = !list.trim().is_empty();
+    anyhow::ensure!(
+        is_selected || selection.filter.is_some(),
+        "no test matches {LOAD_TESTS}"
+    );
+    Ok(is_selected)
 }
 
 /// # Errors
