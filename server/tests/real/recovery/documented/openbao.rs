@@ -102,10 +102,17 @@ fn errors(output: &Output) -> String {
 
 /// Steps 2 and 3 of "add the other nodes".
 async fn join(cluster: &Cluster, shell: &Shell, id: &str, leader: &str) {
-    let [join] = OPENBAO_JOIN.blocks();
-    let mut variables = as_root(cluster, id);
-    variables.push(("LEADER_ADDR", cluster.node(leader).api.as_str()));
-    shell.run(join, &variables);
+    let retry_join = &cluster.node(id).retry_join;
+    let members = cluster.members(leader).await;
+    let joins_by_itself = members
+        .iter()
+        .any(|(member, _)| retry_join.contains(&cluster.node(member).api));
+    if !joins_by_itself {
+        let [join] = OPENBAO_JOIN.blocks();
+        let mut variables = as_root(cluster, id);
+        variables.push(("LEADER_ADDR", cluster.node(leader).api.as_str()));
+        shell.run(join, &variables);
+    }
     if cluster.shape.seal == Seal::Shamir {
         cluster.unseal(id).await;
     }
@@ -317,11 +324,11 @@ async fn restore_after_loss_of_all_machines(shape: Shape) {
     let errors = errors(&shell.try_run("bao token lookup", &temporary));
     assert!(errors.contains("403"), "{errors}");
 
-    // Step 6.
-    for id in ["r2", "r3"] {
-        cluster.fresh(id).await;
-        join(&cluster, &shell, id, "r1").await;
-    }
+    // Step 6: one node needs the command, and the other joins by itself.
+    cluster.fresh_without_retry_join("r2").await;
+    join(&cluster, &shell, "r2", "r1").await;
+    cluster.fresh("r3").await;
+    join(&cluster, &shell, "r3", "r1").await;
     assert_recovered(&cluster, ["r1", "r2", "r3"], "earlier").await;
 }
 
