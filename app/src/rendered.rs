@@ -210,6 +210,7 @@ pub fn restart(state: PlanState, done: usize, steps: usize) -> Plan {
         member_id: None,
         host: Some(format!("host-{position}")),
         command: Some(format!("systemctl restart n{position}")),
+        machine_task: None,
         claimed: false,
         needs_confirmation: false,
         needs_failure: false,
@@ -233,6 +234,7 @@ pub fn restart(state: PlanState, done: usize, steps: usize) -> Plan {
         next_steps: Vec::new(),
         steps: (0..steps).map(step).collect(),
         digest: "ab12".to_owned(),
+        digest_basis: String::new(),
         checks: Vec::new(),
         notes: Vec::new(),
         before: picture(3, 0),
@@ -285,6 +287,7 @@ pub fn recovery(state: PlanState, done: usize) -> Plan {
     plan.goal = Goal::Recover {
         from: None,
         from_snapshot: None,
+        undo: None,
         with: Vec::new(),
     };
     plan.recovery = Some(Box::new(Recovery {
@@ -303,6 +306,7 @@ pub fn recovery(state: PlanState, done: usize) -> Plan {
         lowest_revision: None,
         first_revision: None,
         proof: RecoveryProof::Membership,
+        way_back: quorate_model::WayBack::default(),
         observed: RecoveryObservations::default(),
     }));
     plan

@@ -46,6 +46,7 @@ pub const FLEET: &str = "Fleet";
 pub const ISSUES: &str = "Issues";
 pub const CHANGES: &str = "Changes";
 pub const GUIDE: &str = "Recovery guide";
+pub const SHOW_SCRIPT: &str = "Show the script";
 pub const OPEN_GUIDE: &str = "Open the recovery guide";
 pub const BACK: &str = "Back";
 pub const BACK_TO_ISSUES: &str = "Back to the issues";

@@ -12,6 +12,9 @@ import { tool } from "./tools.ts";
 type Service = (command: "stop" | "start", member: string) => Promise<void>;
 
 export class Machines {
+  /** More variables of the terminal. */
+  environment: Record<string, string> = {};
+
   private constructor(private readonly manager: Server, private readonly folder: string) {}
 
   /** @param folder where commands run */
@@ -40,7 +43,7 @@ start = ${command("start")}
   /** Runs a command in a terminal, because `bao` asks for a key only there. Fails if the command does. */
   async paste(command: string, unsealKey = ""): Promise<void> {
     const programs = [tool("bao"), quorate(), process.execPath].map((program) => dirname(program));
-    const env = { ...process.env, SHELL: "/bin/sh", PATH: [...programs, process.env.PATH].join(delimiter) };
+    const env = { ...process.env, ...this.environment, SHELL: "/bin/sh", PATH: [...programs, process.env.PATH].join(delimiter) };
     const terminal = spawn("script", ["--quiet", "--return", "--command", command, "/dev/null"], { cwd: this.folder, env, timeout: 120_000 });
     let output = "";
     terminal.stdout.on("data", (text) => {

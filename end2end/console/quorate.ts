@@ -24,6 +24,11 @@ export class Rest {
     return new Rest(address, lines[lines.length - 1]!);
   }
 
+  /** The variables for `quorate ctl`. */
+  get environment(): Record<string, string> {
+    return { QUORATE_URL: this.address, QUORATE_TOKEN: this.token };
+  }
+
   async get(path: string): Promise<any> {
     return this.call("GET", path);
   }

@@ -138,6 +138,7 @@ test("etcd comes back from a snapshot after all machines are lost", FULL, async 
   await page.getByLabel(/^Reason/).fill("Journey: the site is gone");
   await start(page, "keys");
   const plan = await PlanPage.opened(page);
+  etcdMachines.environment = served.rest("admin").environment;
   await plan.followCommands((command) => etcdMachines.paste(command));
 
   expect(await etcd.get("before")).toBe("kept");

@@ -1,4 +1,4 @@
-# Reboots hosts, each only while Quorate allows it in all its clusters.
+# Patches and reboots hosts, each only while Quorate allows it in all its clusters.
 #
 #   export QUORATE_URL=https://quorate.example.com QUORATE_TOKEN=…    # a token with the role maintainer
 #   ansible-playbook -i INVENTORY rolling-reboot.yml -e quorate_hosts=GROUP -e quorate_reason=TICKET
@@ -13,7 +13,9 @@
 #   quorate_duration      30m                    after this time, the maintenance of a host is overdue
 #   quorate_timeout       4h                     how long a host waits for its turn
 #   quorate_serial        100%                   hosts at once; Quorate keeps every quorum with any number
-#   quorate_reboot_tasks  a reboot               a file with your own tasks, which patch and reboot the host
+#   quorate_before        nothing                a shell command that runs as root before the reboot
+#   quorate_before_tasks  nothing                a file with your own tasks, which run before the reboot
+#   quorate_reboot_tasks  a reboot               a file with your own tasks, in place of the reboot
 #   quorate_expect        reboot                 or restart, if your own tasks only restart the members
 #   quorate_program       quorate                the program on the controller
 
@@ -35,21 +37,17 @@
       - --reason={{ quorate_reason | default('Rolling reboot') }}
       - --for={{ quorate_duration | default('30m') }}
       - --timeout={{ quorate_timeout | default('4h') }}
+      - --expect={{ 'reboot' if quorate_reboots | bool else 'restart' }}
       - --wait
       - --json
 
   tasks:
-    - name: Read the boot ID
-      ansible.builtin.command: cat /proc/sys/kernel/random/boot_id
-      changed_when: false
-      check_mode: false
-      register: quorate_old_boot
+    - name: Check that the host responds
+      ansible.builtin.ping:
 
     - name: Wait until the host may stop
       ansible.builtin.command:
-        argv: "{{ quorate_maintenance + quorate_start + (reboot if quorate_reboots | bool else ['--expect=restart']) }}"
-      vars:
-        reboot: [--expect=reboot, "--boot-id={{ quorate_old_boot.stdout }}"]
+        argv: "{{ quorate_maintenance + quorate_start }}"
       delegate_to: localhost
       become: false
       register: quorate_granted
@@ -57,27 +55,42 @@
     - name: Restart the members of the host
       when: not ansible_check_mode
       vars:
-        quorate_id: "{{ (quorate_granted.stdout | from_json).id }}"
+        quorate_id: "{{ (quorate_checked.stdout | default(quorate_granted.stdout, true) | from_json).id }}"
         quorate_warnings: "{{ (quorate_granted.stdout | from_json).warnings }}"
       block:
-        # Ansible shows nothing while a later task waits, for example for unseal keys.
         - name: Show the warnings of Quorate
           ansible.builtin.debug:
             msg: "{{ quorate_warnings }}"
           when: quorate_warnings | length > 0
 
-        - name: Read the boot ID after the wait
+        - name: Run your command before the reboot
+          ansible.builtin.shell:
+            cmd: "{{ quorate_before }}"
+          become: true
+          when: quorate_before is defined
+
+        - name: Run your tasks before the reboot
+          ansible.builtin.include_tasks: "{{ quorate_before_tasks }}"
+          when: quorate_before_tasks is defined
+
+        # Only now, because an earlier reboot must not count as the one that follows.
+        - name: Read the boot ID
           ansible.builtin.command: cat /proc/sys/kernel/random/boot_id
           changed_when: false
           register: quorate_boot
 
-        # A reboot during the wait must not count as the one that follows.
-        - name: Report a boot ID that has changed during the wait
+        # Patching takes minutes, in which another member may have failed.
+        - name: Check again that the host may stop
           ansible.builtin.command:
-            argv: "{{ quorate_maintenance + quorate_start + ['--expect=reboot', '--boot-id=' ~ quorate_boot.stdout] }}"
+            argv: "{{ quorate_maintenance + quorate_start + (boot_id if quorate_reboots | bool else []) }}"
+          vars:
+            boot_id: ["--boot-id={{ quorate_boot.stdout }}"]
           delegate_to: localhost
           become: false
-          when: quorate_reboots | bool and quorate_boot.stdout != quorate_old_boot.stdout
+          register: quorate_checked
+          until: quorate_checked.rc != 3
+          retries: 60
+          delay: 5
 
         - name: Reboot
           ansible.builtin.reboot:
@@ -93,7 +106,13 @@
           changed_when: false
           register: quorate_new_boot
 
-        - name: Wait until the members replicate again (unseal those that need keys now)
+        # Ansible shows nothing while the next task waits.
+        - name: Ask for the unseal keys
+          ansible.builtin.debug:
+            msg: "Unseal the sealed members on {{ inventory_hostname }} now. The playbook waits for that."
+          when: quorate_warnings | select('search', 'unseal keys') | list | length > 0
+
+        - name: Wait until the members replicate again
           ansible.builtin.command:
             argv: "{{ quorate_maintenance + ['end', quorate_id, '--wait', '--boot-id=' ~ quorate_new_boot.stdout] }}"
           delegate_to: localhost

@@ -39,7 +39,7 @@ use backup::BackupSection;
 use clusters::ClusterSection;
 pub use clusters::ConfiguredCluster;
 use errors::KeyErrors;
-pub use files::additions_dir;
+pub use files::{additions_dir, configuration_files};
 use identity::IdentitySection;
 pub use identity::{Mode, OidcClient, ProxyMode, SessionTimeouts};
 use notify::NotifySection;
@@ -335,6 +335,14 @@ impl Configuration {
             }),
             _ => Err(errors.into_error()),
         }
+    }
+
+    /// Each file of this machine that a key names, with that key.
+    #[must_use]
+    pub fn named_files(&self) -> Vec<(String, PathBuf)> {
+        let keys = self.keys.0.iter();
+        keys.flat_map(|(key, value)| files::named_in(key, value))
+            .collect()
     }
 
     /// The connection settings of each cluster, with its secrets read.

@@ -9,6 +9,7 @@ use crate::{
     site, step,
     test::summary::Summary,
     toolchain::{self, BROWSER},
+    tools,
     workspace::Workspace,
 };
 
@@ -19,6 +20,7 @@ const MAX_FIRST_VISIT_SIZE: u64 = 450_000;
 pub fn run(workspace: &Workspace) -> ExitCode {
     let mut summary = Summary::default();
     summary.check("format", format(workspace));
+    summary.check("lints for shell scripts", shell_lints(workspace));
     summary.check("lints for the server", server_lints(workspace));
     summary.check("lints for the browser", browser_lints(workspace));
     summary.finish()
@@ -30,6 +32,28 @@ pub fn format(workspace: &Workspace) -> anyhow::Result<()> {
     step::run(
         "checking the format",
         cargo(workspace).args(["fmt", "--all", "--check"]),
+    )
+}
+
+/// Checks each `*.sh` file that Git does not ignore.
+fn shell_lints(workspace: &Workspace) -> anyhow::Result<()> {
+    let files = step::read(
+        Command::new("git")
+            .args([
+                "ls-files",
+                "--cached",
+                "--others",
+                "--exclude-standard",
+                "*.sh",
+            ])
+            .current_dir(workspace.root()),
+    )?;
+    step::run(
+        "linting the shell scripts",
+        Command::new(tools::SHELLCHECK.install(workspace, "shellcheck")?)
+            .args(["--external-sources", "--source-path=SCRIPTDIR"])
+            .args(files.lines().filter(|file| workspace.path(file).exists()))
+            .current_dir(workspace.root()),
     )
 }
 

@@ -12,6 +12,7 @@ mod dev;
 mod fuzz;
 mod golang;
 mod install;
+mod lab;
 #[cfg(test)]
 mod layout;
 mod node;
@@ -49,6 +50,8 @@ usage: cargo xtask COMMAND
                   --soak: the long runs, with a new seed;
                   FILTER: only tests with this text in their name)
   tools [--full]  install the programs that tests run
+  lab COMMAND     hosts with systemd, sshd, real clusters and Quorate's package, to try things by hand
+                  (needs root; `lab help` lists the commands)
   fuzz [TARGET]   coverage-guided fuzzing of the parsers for external input
                   (--seconds 60 for each target)
   package         create the Debian package, the archive and the container image in target/package
@@ -91,6 +94,7 @@ fn run(command: &str, rest: &[String]) -> anyhow::Result<ExitCode> {
             package::check_contents(&workspace, &packages)?;
             package::test_installation(&workspace, &packages).map(|()| ExitCode::SUCCESS)
         }
+        ("lab", arguments) => lab::run(&workspace, arguments),
         ("bench", arguments) => bench::run(&workspace, arguments),
         ("pictures", _) => pictures::run(&workspace, rest).map(|()| ExitCode::SUCCESS),
         ("fuzz", arguments) => fuzz::run(&workspace, arguments),

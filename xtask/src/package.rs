@@ -14,11 +14,13 @@ use std::{
     env::{self, consts::ARCH},
     fs,
     path::{Path, PathBuf},
+    process::Command,
 };
 
 use anyhow::Context as _;
 use archive::{Archive, gzip};
 pub use contents_check::run as check_contents;
+use debian::Compression;
 pub use installation_test::{PROGRAMS as INSTALLATION_PROGRAMS, run as test_installation};
 use sha2::{Digest as _, Sha256};
 
@@ -38,7 +40,7 @@ pub struct Packages {
 /// # Errors
 /// If something cannot be built.
 pub fn build(workspace: &Workspace) -> anyhow::Result<Packages> {
-    let contents = Contents::read(workspace)?;
+    let contents = Contents::read(workspace, compile::release(workspace)?)?;
     step::log("creating the packages");
     let folder = workspace.path("target/package");
     if folder.exists() {
@@ -56,7 +58,7 @@ pub fn build(workspace: &Workspace) -> anyhow::Result<Packages> {
     let packages = Packages {
         debian: write(
             format!("quorate_{VERSION}_{}.deb", architecture()),
-            debian::package(&contents, VERSION)?,
+            debian::package(&contents, VERSION, Compression::Gzip)?,
         )?,
         archive: write(
             format!("quorate-{VERSION}-{ARCH}.tar.gz"),
@@ -69,6 +71,30 @@ pub fn build(workspace: &Workspace) -> anyhow::Result<Packages> {
     };
     fs::write(folder.join("SHA256SUMS"), checksums)?;
     Ok(packages)
+}
+
+/// Creates `target/lab/quorate.deb` with the program that the tests built last, unless it is up to date.
+///
+/// # Errors
+/// If the program is missing.
+pub fn build_for_lab(workspace: &Workspace) -> anyhow::Result<()> {
+    let program = workspace.target().join("debug/quorate");
+    let folder = workspace.target().join("lab");
+    let package = folder.join("quorate.deb");
+    let mut changed = Command::new("find");
+    changed.args([&program, &workspace.path("packaging")]);
+    if package.exists() && step::read(changed.arg("-cnewer").arg(&package))?.is_empty() {
+        return Ok(());
+    }
+    let contents = Contents::read(workspace, program)?;
+    fs::create_dir_all(&folder)?;
+    // Another lab may be reading the former package.
+    let part = folder.join("quorate.part");
+    fs::write(
+        &part,
+        debian::package(&contents, VERSION, Compression::None)?,
+    )?;
+    Ok(fs::rename(part, package)?)
 }
 
 /// What the packages are made of.
@@ -85,8 +111,7 @@ struct Contents<'a> {
 }
 
 impl<'a> Contents<'a> {
-    fn read(workspace: &'a Workspace) -> anyhow::Result<Self> {
-        let program_path = compile::release(workspace)?;
+    fn read(workspace: &'a Workspace, program_path: PathBuf) -> anyhow::Result<Self> {
         Ok(Self {
             workspace,
             program: read(&program_path)?,

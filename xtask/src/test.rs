@@ -303,7 +303,10 @@ fn run_released_journeys(
 }
 
 /// The tools are downloaded and built meanwhile, because cargo leaves a core idle now and then.
-fn build(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
+///
+/// # Errors
+/// If a download or the build fails.
+pub fn build(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
     thread::scope(|threads| {
         let tools = threads.spawn(|| tools::install(workspace, tier));
         if tier > Tier::Quick {

@@ -14,6 +14,13 @@ use crate::{
 /// The name in `target/tools`, and where the tool comes from.
 pub type Tool = (&'static str, Source);
 
+/// The lints install it themselves.
+pub const SHELLCHECK: Source = Source::Conda {
+    package: "shellcheck",
+    version: "0.11.0",
+    sha256: "09335c4ce927c3c47ffbe4f13c18b21cc0bf7b661dba8f7caba699f9e9f26bf3",
+};
+
 const QUICK: [Tool; 1] = [(
     "cargo-nextest",
     Source::Conda {

@@ -7,9 +7,10 @@ use std::{fs, path::Path};
 use quorate_model::Kind;
 
 /// Beginnings of the paths that may name a kind.
-const MAY_NAME_KINDS: [&str; 7] = [
+const MAY_NAME_KINDS: [&str; 8] = [
     "app/domain/src/text/backends.rs",
     "server/drivers/",
+    "server/inspection/src/lib.rs",
     "server/restore-test/",
     "server/src/cli/connect/credential_guide.rs",
     "server/simulated/",

@@ -123,6 +123,9 @@ pub struct Lineage {
     /// The IDs that recoveries have replaced. Their snapshots are still those of this cluster.
     #[serde(default)]
     pub earlier_ids: Vec<String>,
+    /// The last voters that have left, until a member has their address again. They are not polled for that.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub retired: Vec<Member>,
 }
 
 impl Lineage {

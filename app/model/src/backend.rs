@@ -247,16 +247,6 @@ impl RecoveryProcedure {
             Self::Unsupported | Self::ProgramCommand | Self::RebuildVoters => false,
         }
     }
-
-    /// The file in the data directory that a member locks while it runs.
-    #[must_use]
-    pub const fn database_file(self) -> Option<&'static str> {
-        match self {
-            Self::SingleSealedNode => Some("raft/raft.db"),
-            Self::RebuildVoters => Some("member/snap/db"),
-            Self::Unsupported | Self::ProgramCommand => None,
-        }
-    }
 }
 
 impl Kind {
@@ -473,6 +463,17 @@ impl Kind {
             | Self::Openziti
             | Self::Raftadmin
             | Self::Simulated => false,
+        }
+    }
+
+    /// The systemd unit of its package; `None` if Quorate has no scripts for systemd.
+    #[must_use]
+    pub const fn packaged_unit(self) -> Option<&'static str> {
+        match self {
+            Self::Etcd => Some("etcd"),
+            Self::Openbao => Some("openbao"),
+            Self::Vault => Some("vault"),
+            Self::Agent | Self::Openziti | Self::Raftadmin | Self::Simulated => None,
         }
     }
 

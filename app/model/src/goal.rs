@@ -46,6 +46,10 @@ pub enum Goal {
         from: Option<String>,
         #[serde(default)]
         from_snapshot: Option<String>,
+        /// In place of a source: the ID of a recovery. The cluster returns to the data from before it.
+        /// `with` then names members that were down at that time, and are back.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        undo: Option<String>,
         #[serde(default)]
         with: Vec<String>,
     },

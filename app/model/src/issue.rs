@@ -247,6 +247,20 @@ pub struct Issue {
 }
 
 impl Issue {
+    /// For lists and messages: each long script is replaced by a sentence on how to get it.
+    #[must_use]
+    pub fn without_scripts(&self, cluster: &str) -> Self {
+        let mut issue = self.clone();
+        for step in issue.next_steps.iter_mut().filter(|step| step.has_script()) {
+            step.text = format!(
+                "{} `quorate ctl show {cluster} --scripts` prints it.",
+                step.text
+            );
+            step.command = None;
+        }
+        issue
+    }
+
     #[must_use]
     pub fn new(
         code: IssueCode,

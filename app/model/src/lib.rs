@@ -15,6 +15,7 @@ mod change;
 mod check;
 mod cluster;
 mod control_chars;
+mod deployment;
 mod event;
 pub mod figures;
 mod goal;
@@ -44,8 +45,8 @@ mod zone;
 
 pub use self::{
     access::*, action::*, activity::*, actor::*, approval::*, backend::*, capability::Capability,
-    change::*, check::*, cluster::*, control_chars::*, event::*, goal::*, group::*, host::*,
-    issue::*, lineage::*, maintenance::*, member::*, next_step::*, observation::*, plan::*,
-    policy::*, problem::*, quorum::*, recovery::*, registration::*, release::*, secret::*,
+    change::*, check::*, cluster::*, control_chars::*, deployment::*, event::*, goal::*, group::*,
+    host::*, issue::*, lineage::*, maintenance::*, member::*, next_step::*, observation::*,
+    plan::*, policy::*, problem::*, quorum::*, recovery::*, registration::*, release::*, secret::*,
     snapshot::*, timestamp::*, traffic::*, view::*, zone::*,
 };

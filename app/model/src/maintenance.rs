@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Actor, Check, ClusterName, HostAliases, Level, MemberId, Picture, Timestamp};
+use crate::{Actor, Check, ClusterName, Level, MemberId, Picture, Timestamp};
 
 /// How long a member of a real cluster must replicate without a break before it counts as back, in milliseconds.
 pub const STABLE_MS: u64 = 10_000;
@@ -117,6 +117,8 @@ pub struct MaintenanceEnd {
     pub force: bool,
     /// That of the host now.
     pub boot_id: Option<String>,
+    /// The caller's work has failed. That is only recorded, and nothing ends.
+    pub failed: bool,
 }
 
 impl MaintenanceEnd {
@@ -124,11 +126,13 @@ impl MaintenanceEnd {
         confirm: true,
         force: false,
         boot_id: None,
+        failed: false,
     };
     pub const FORCE: Self = Self {
         confirm: false,
         force: true,
         boot_id: None,
+        failed: false,
     };
 }
 
@@ -340,22 +344,4 @@ impl Maintenance {
     pub const fn is_granted(&self) -> bool {
         self.granted_at.is_some() && self.ended_at.is_none()
     }
-}
-
-/// How to stop and start the members of a cluster: shell commands for their machines, in which
-/// `{name}` and `{host}` stand for the member. Quorate only prints them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HostCommands {
-    pub data_dir: Option<String>,
-    pub stop: Option<String>,
-    pub start: Option<String>,
-    /// Starts a new member. `{options}` stands for its initial options, on backends that have any.
-    pub join: Option<String>,
-    /// The offline recovery of a program with an agent. Quorate appends arguments.
-    pub recover: Option<String>,
-    /// The Kubernetes namespace of the members' pods.
-    pub namespace: Option<String>,
-    /// The same for all clusters.
-    #[serde(skip)]
-    pub aliases: HostAliases,
 }

@@ -53,6 +53,15 @@ impl GuideSection {
 }
 
 impl NextStep {
+    /// Its command is too long for a list or a message.
+    #[must_use]
+    pub fn has_script(&self) -> bool {
+        const MOST_LINES: usize = 12;
+        self.command
+            .as_ref()
+            .is_some_and(|command| command.lines().count() > MOST_LINES)
+    }
+
     /// A step outside Quorate.
     #[must_use]
     pub fn manual(text: impl Into<String>) -> Self {

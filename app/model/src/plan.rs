@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Actor, Approvals, ChangeId, Check, ClusterName, Goal, MemberId, Mismatch, Needed, NextStep,
-    Picture, Recovery, RecoveryStep, Role, Timestamp,
+    Actor, Approvals, ChangeId, Check, ClusterName, Goal, MachineTask, MemberId, Mismatch, Needed,
+    NextStep, Picture, Recovery, RecoveryStep, Role, Timestamp,
 };
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -77,8 +77,10 @@ pub struct Plan {
     pub next_steps: Vec<NextStep>,
     /// Which steps there are never changes.
     pub steps: Vec<PlanStep>,
-    /// SHA-256 of the cluster, its members and the steps, in hex. Approvals are bound to it.
+    /// SHA-256 of the goal, the manual steps and `digest_basis`, in hex. Approvals are bound to it.
     pub digest: String,
+    /// SHA-256 of the cluster, its members and all steps, in hex.
+    pub digest_basis: String,
     /// The warnings of all steps.
     pub checks: Vec<Check>,
     /// What to do if something goes wrong, and what remains to be done afterwards.
@@ -146,6 +148,9 @@ pub struct PlanStep {
     pub host: Option<String>,
     /// A POSIX shell script. Run it only while the step is current and the plan is `waiting`.
     pub command: Option<String>,
+    /// What `command` does on a member's machine. Its host and its kind of action never change. A step that
+    /// is not manual has one only while it waits for an unseal.
+    pub machine_task: Option<MachineTask>,
     /// Quorate cannot observe the end of this step, so a person must confirm it.
     pub needs_confirmation: bool,
     /// A client runs the command of this step, so no other may. It ends the maintenance of the step when the
@@ -172,7 +177,9 @@ pub struct PlanStep {
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum Task {
     Snapshot,
-    /// A person starts an empty node. Done when it accepts connections.
+    /// A person checks the machine of a new member before anything changes, and confirms.
+    Check,
+    /// A person starts an empty node. Done when it accepts connections; under systemd, when it is confirmed.
     StartNode {
         address: String,
     },
@@ -201,7 +208,7 @@ pub enum Task {
     MoveLeadership,
     /// Moves leadership first if the member leads, like `Defragment`.
     Remove,
-    /// A person stops a removed member. Done when it no longer runs.
+    /// A person stops a removed member. Done when it no longer runs; under systemd, when it is confirmed.
     StopNode,
     Defragment,
     /// Done when the maintenance of the member is granted.
@@ -215,6 +222,47 @@ pub enum Task {
         step: RecoveryStep,
         address: Option<String>,
     },
+}
+
+/// A client's request to carry out the current step.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StepClaim {
+    /// Its number, from 1.
+    pub step: Option<usize>,
+    /// Also if it is claimed already. The proof of a restart is then kept.
+    pub take_over: bool,
+    /// Of the host, before a reboot.
+    pub boot_id: Option<String>,
+}
+
+/// What a client reports about a step. Quorate cannot verify it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TaskReport {
+    /// Its number, from 1.
+    pub step: usize,
+    pub part: Option<TaskPart>,
+    pub result: TaskResult,
+}
+
+/// Work on the host of a step, other than the step's own task. `before` is the user's command before a restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub enum TaskPart {
+    Before,
+    Start,
+    Unseal,
+}
+
+/// `unknown`: the connection was lost. `gone`: nothing ran, because a person has declared the host gone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub enum TaskResult {
+    Succeeded,
+    Failed,
+    Unknown,
+    Gone,
 }
 
 /// The open plan of a cluster, as its rules and its page need it.
@@ -296,7 +344,8 @@ impl PlanStep {
     pub fn brings_in_member_of(&self, addition: &Self) -> bool {
         let brings_in = matches!(
             self.task,
-            Task::StartNode { .. }
+            Task::Check
+                | Task::StartNode { .. }
                 | Task::AddLearner { .. }
                 | Task::Join { .. }
                 | Task::StartMember { .. }
@@ -319,6 +368,7 @@ impl PlanStep {
             member_id: None,
             host: None,
             command: None,
+            machine_task: None,
             needs_confirmation: false,
             claimed: false,
             needs_failure: false,
@@ -352,6 +402,7 @@ impl RecoveryStep {
             | Self::Retire
             | Self::Stop
             | Self::Rewrite
+            | Self::SwitchBack
             | Self::Load
             | Self::Start
             | Self::Unseal => PlanStepKind::Manual,
@@ -381,7 +432,8 @@ impl Task {
             | Self::Remove
             | Self::Defragment => PlanStepKind::Change,
             Self::AwaitSync { .. } | Self::Reserve | Self::AwaitReturn => PlanStepKind::Wait,
-            Self::StartNode { .. }
+            Self::Check
+            | Self::StartNode { .. }
             | Self::StartMember { .. }
             | Self::Join { .. }
             | Self::StopNode

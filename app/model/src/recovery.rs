@@ -62,6 +62,7 @@ pub struct RestorableSnapshot {
     pub index: Option<u64>,
     /// Of the content before encryption, in hex.
     pub sha256: String,
+    pub size_bytes: u64,
     pub origin: SnapshotOrigin,
     /// Only the owner of the age identity can read it.
     pub is_encrypted: bool,
@@ -80,9 +81,11 @@ pub enum RecoveryMethod {
     Rebuild,
     /// The running cluster takes the snapshot through its API.
     Restore,
+    /// The members return to the data that they had before a recovery.
+    Undo,
 }
 
-/// The part of a plan that only a recovery has. Except for `observed`, it is fixed when the plan is
+/// The part of a plan that only a recovery has. Except for what it observes and saves, it is fixed when the plan is
 /// made, because the members stop responding while it runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovery {
@@ -106,6 +109,29 @@ pub struct Recovery {
     pub first_revision: Option<u64>,
     pub proof: RecoveryProof,
     pub observed: RecoveryObservations,
+    #[serde(default)]
+    pub way_back: WayBack,
+}
+
+/// The cluster before a recovery, and what earlier, unfinished attempts have done to it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WayBack {
+    /// Empty if they are unknown, and in a program with many groups.
+    pub members: Vec<Member>,
+    /// The members that did not respond.
+    pub absent: Vec<MemberId>,
+    pub cluster_id: Option<String>,
+    /// Its leader has at least this index and this revision.
+    pub index: Option<u64>,
+    pub revision: Option<u64>,
+    /// The ID of the snapshot that Quorate has taken before anything changed.
+    pub snapshot: Option<String>,
+    /// Members may have been stopped.
+    pub has_stopped: bool,
+    /// The jobs that may have moved data aside, newest first.
+    pub jobs: Vec<String>,
+    /// The nodes that may have restored data.
+    pub rewritten: Vec<Member>,
 }
 
 /// What only this recovery can produce. A cluster that runs again is no proof.
@@ -123,6 +149,8 @@ pub enum RecoveryProof {
     EmptyNode,
     /// An entry from just before the restore is gone.
     Marker,
+    /// The leader has the former cluster ID, the former members, and at least the former index.
+    FormerData,
 }
 
 /// What earlier probes have shown. A retired node that was emptied and has joined looks like one that has
@@ -157,6 +185,8 @@ pub enum RecoveryStep {
     Stop,
     /// A person rewrites the data of a stopped member and starts it. Done when it accepts connections.
     Rewrite,
+    /// A person gives a stopped member its former data again, and confirms.
+    SwitchBack,
     /// A person starts a node without data. Done when it reports that.
     Empty,
     /// A person loads the snapshot into an empty node with temporary keys, and confirms.
@@ -228,7 +258,7 @@ impl RecoveryStep {
     pub const fn needs_confirmation(self) -> bool {
         matches!(
             self,
-            Self::Fetch | Self::Check | Self::Retire | Self::Load | Self::Reach
+            Self::Fetch | Self::Check | Self::Retire | Self::Load | Self::Reach | Self::SwitchBack
         )
     }
 }
@@ -263,4 +293,6 @@ pub enum Mismatch {
     LowRevision(String),
     HighRevision(String),
     OlderData,
+    /// After an undo, it does not have the data from before the recovery.
+    NotSwitchedBack(String),
 }

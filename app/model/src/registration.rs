@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    ClusterName, HostCommands, Kind, OpenPlan, Policy, PolicyAction, PolicyStatus, Reservation,
+    ClusterHosts, ClusterName, Kind, OpenPlan, Policy, PolicyAction, PolicyStatus, Reservation,
     Thresholds,
 };
 
@@ -77,7 +77,7 @@ pub struct Registration {
     pub ca_file: Option<String>,
     /// The name in all members' certificates, if their addresses are not in them.
     pub tls_server_name: Option<String>,
-    pub hosts: HostCommands,
+    pub hosts: ClusterHosts,
     pub policy: Option<Policy>,
     /// The absolute path of Quorate's configuration, unless commands find it by default.
     pub config_file: Option<String>,

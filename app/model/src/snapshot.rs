@@ -90,6 +90,9 @@ pub struct SnapshotStatus {
     pub good_at: Option<Timestamp>,
     /// Why the newest scheduled run, or the newest copy to a storage, failed.
     pub failure: Option<String>,
+    /// `failure` is that of a copy, and Quorate still has the file. Only the rules need this.
+    #[serde(skip)]
+    pub is_copy_retried: bool,
     /// How many copies have recently disappeared from storages or were damaged, and from which.
     pub lost: u64,
     pub lost_in: Vec<String>,

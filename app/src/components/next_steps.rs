@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_model::{GuideSection, NextStep};
 
-use super::unbroken::whole_ports;
+use super::{change_dialog::command::scroll_stop, unbroken::whole_ports};
 use crate::{base::path, words};
 
 /// All steps in order; a paragraph ends with its command. `class` is the CSS class of the
@@ -14,15 +14,25 @@ pub fn next_steps(steps: &[NextStep], class: &'static str) -> Vec<AnyView> {
     paragraphs
         .map(|steps| {
             let texts: Vec<&str> = steps.iter().map(|step| step.text.as_str()).collect();
-            let command = steps.last().and_then(|step| step.command.clone());
+            let command = steps.last().and_then(command);
             let guide = steps.iter().find_map(|step| step.guide).map(guide_link);
             view! {
                 <p class=class>{whole_ports(&texts.join(" "))} {guide}</p>
-                {command.map(|command| view! { <code class="step-command">{whole_ports(&command)}</code> })}
+                {command}
             }
             .into_any()
         })
         .collect()
+}
+
+/// A long script is closed at first.
+fn command(step: &NextStep) -> Option<AnyView> {
+    let command = step.command.clone()?;
+    Some(if step.has_script() {
+        view! { <details><summary>{words::SHOW_SCRIPT}</summary><pre class="step-command step-script">{command}</pre></details> }.into_any()
+    } else {
+        view! { <code class="step-command" tabindex=scroll_stop(&command)>{whole_ports(&command)}</code> }.into_any()
+    })
 }
 
 fn guide_link(section: GuideSection) -> AnyView {

@@ -3,13 +3,14 @@
 
 use leptos::prelude::*;
 use leptos_router::hooks::{use_params_map, use_query_map};
-use quorate_model::{Goal, Plan, PlanState, RecoveryStep, Task};
+use quorate_domain::text::PLACEHOLDER;
+use quorate_model::{Goal, Plan, PlanState, PlanStepState, RecoveryStep, Task};
 
 use crate::{
-    base::{cluster_path, plan_path},
+    base::{cluster_path, plan_path, recovery_path},
     components::{
         ask_first::ask_first,
-        change_dialog::{checks::checks, progress::notes},
+        change_dialog::{checks::checks, command::Command, progress::notes},
         next_steps::next_steps,
         panel::{Panel, text_panel},
         plan_steps::{plan_effect, plan_steps},
@@ -151,11 +152,35 @@ fn details(shown: &ShownPlan) -> AnyView {
         {remains}
         {approval(shown)}
         <div class="columns plan-columns">
-            <div>{steps} {warnings}</div>
+            <div>{run_command(shown)} {steps} {warnings}</div>
             <div>{effect} {remarks} {request(plan)}</div>
         </div>
     }
     .into_any()
+}
+
+/// The one command for all remaining work on machines. It refuses a script with a placeholder.
+fn run_command(shown: &ShownPlan) -> Option<AnyView> {
+    let plan = &shown.plan;
+    let remaining = || {
+        let steps = plan.steps.iter();
+        steps.filter(|step| step.state != PlanStepState::Done && step.machine_task.is_some())
+    };
+    let mut scripts = remaining().filter_map(|step| step.command.as_deref());
+    let can_run = shown.can_control
+        && (plan.state.is_active() || plan.state == PlanState::Paused)
+        && remaining().next().is_some()
+        && !scripts.any(|script| script.contains(PLACEHOLDER));
+    can_run.then(|| {
+        let command = format!("quorate ctl plan resume {} --run", plan.id);
+        let content = view! {
+            <div class="plan-what">
+                <Command command label=words::RUN_COMMAND/>
+                <p class="hint">{words::RUN_HINT}</p>
+            </div>
+        };
+        text_panel("run", words::RUN, content.into_any())
+    })
 }
 
 /// What to do after the end, with a button for each plan that can follow.
@@ -171,7 +196,10 @@ fn remains(plan: &Plan) -> AnyView {
     let buttons: Vec<AnyView> = goals
         .chain(resize)
         .enumerate()
-        .map(|(at, goal)| plan_button(cluster, goal, format!("next-plan-{at}")))
+        .map(|(at, goal)| {
+            recovery_button(plan, &goal)
+                .unwrap_or_else(|| plan_button(cluster, goal, format!("next-plan-{at}")))
+        })
         .collect();
     let buttons =
         (!buttons.is_empty()).then(|| view! { <div class="panel-buttons">{buttons}</div> });
@@ -181,6 +209,36 @@ fn remains(plan: &Plan) -> AnyView {
         changes::NEXT_STEPS,
         view! { {steps} {buttons} }.into_any(),
     )
+}
+
+/// A link to the preview of exactly this recovery; `None` for another goal.
+fn recovery_button(ended: &Plan, goal: &Goal) -> Option<AnyView> {
+    let Goal::Recover {
+        from,
+        from_snapshot,
+        undo,
+        with,
+    } = goal
+    else {
+        return None;
+    };
+    let with = (!with.is_empty()).then(|| with.join(","));
+    let query: Vec<(&str, String)> = [
+        ("from", from),
+        ("from_snapshot", from_snapshot),
+        ("undo", undo),
+        ("with", &with),
+    ]
+    .into_iter()
+    .filter_map(|(name, value)| Some((name, value.clone()?)))
+    .collect();
+    let href = recovery_path(&place(ended), &query);
+    let label = if from_snapshot.is_some() && *goal != ended.goal {
+        words::RESTORE_FORMER
+    } else {
+        words::goal(goal)
+    };
+    Some(view! { <a class="button" href=href rel="external">{label}</a> }.into_any())
 }
 
 fn place(plan: &Plan) -> String {

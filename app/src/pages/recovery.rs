@@ -37,6 +37,7 @@ const NAME_LIMIT: usize = 200;
 pub struct RecoveryQuery {
     from: String,
     from_snapshot: String,
+    undo: String,
     /// Separated by commas or blanks.
     with: String,
     group: String,
@@ -48,6 +49,7 @@ impl RecoveryQuery {
         Goal::Recover {
             from: non_empty(&self.from),
             from_snapshot: non_empty(&self.from_snapshot),
+            undo: non_empty(&self.undo),
             with: self.with.split([',', ' ']).filter_map(non_empty).collect(),
         }
     }
@@ -62,6 +64,7 @@ impl RecoveryQuery {
         let all = [
             ("from", &self.from),
             ("from_snapshot", &self.from_snapshot),
+            ("undo", &self.undo),
             ("with", &self.with),
         ];
         let set = all.into_iter().filter(|(_, value)| !value.is_empty());
@@ -122,7 +125,7 @@ impl RecoveryPage {
             .as_ref()
             .map(|(_, problem)| problem_notice(problem, None));
         let remedies = &self.options.remedies;
-        let remedies = (!remedies.is_empty()).then(|| {
+        let remedies = (!remedies.is_empty() && self.query.undo.is_empty()).then(|| {
             text_panel(
                 "remedies",
                 words::REMEDIES,
@@ -151,7 +154,11 @@ impl RecoveryPage {
 
     fn head(&self) -> AnyView {
         let place = self.place();
-        let sentence = self.options.text.clone();
+        let sentence = if self.query.undo.is_empty() {
+            self.options.text.clone()
+        } else {
+            words::UNDO.to_owned()
+        };
         let print = self.plan().map(|_| {
             view! { <button type="button" id="print" class="button needs-script">{plans::PRINT}</button> }
         });
@@ -173,6 +180,9 @@ impl RecoveryPage {
 
     /// Links that choose a source, and for a snapshot the machines to put it on.
     fn sources(&self) -> AnyView {
+        if !self.query.undo.is_empty() {
+            return self.machines(&self.query.undo, false);
+        }
         let options = &self.options;
         let place = self.place();
         let recovery = self.plan().and_then(|shown| shown.plan.recovery.as_deref());
@@ -206,7 +216,9 @@ impl RecoveryPage {
     fn machines(&self, source: &str, is_member: bool) -> AnyView {
         let source = source.to_owned();
         let with = &self.query.with;
-        let (parameter, label, hint) = if is_member {
+        let (parameter, label, hint) = if !self.query.undo.is_empty() {
+            ("undo", words::MEMBERS_BACK, words::MEMBERS_BACK_HINT)
+        } else if is_member {
             ("from", words::NEW_ADDRESS, words::NEW_ADDRESS_HINT)
         } else {
             (
@@ -236,6 +248,7 @@ impl RecoveryPage {
         let label = match plan.recovery.as_ref().map(|recovery| recovery.method) {
             _ if plan.needs_approval.is_some() => actions::REQUEST_APPROVAL,
             Some(RecoveryMethod::Restore) => words::RESTORE,
+            Some(RecoveryMethod::Undo) => words::START_UNDO,
             _ => words::START,
         };
         let refusal = plan

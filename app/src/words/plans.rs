@@ -8,6 +8,7 @@ use crate::live::ShownPlan;
 pub const PLANS: &str = "Plans";
 pub const OPEN: &str = "Open plan";
 pub const IS_OPEN: &str = "A plan is open.";
+pub const RESTORE_FORMER: &str = "Restore the snapshot from before…";
 pub const RECOVERY: &str = "Recovery…";
 
 /// The label of a button, and the title of its dialog.
@@ -19,6 +20,7 @@ pub const fn goal(goal: &Goal) -> &'static str {
         Goal::Evacuate { .. } => "Evacuate zone",
         Goal::Restart { .. } => "Rolling restart or upgrade",
         Goal::Defragment => "Defragment all",
+        Goal::Recover { undo: Some(_), .. } => "Undo the recovery…",
         Goal::Recover { .. } => "Recover…",
         Goal::Reshape { .. } => "Policy",
     }
@@ -88,6 +90,10 @@ pub const WARNINGS: &str = "Warnings";
 pub const IF_WRONG: &str = "If something goes wrong";
 pub const PLAN_ID: &str = "Plan ID";
 pub const COMMAND: &str = "Command of this step";
+pub const RUN: &str = "Run all steps with one command";
+pub const RUN_COMMAND: &str = "Command for all steps";
+pub const RUN_HINT: &str =
+    "Run it on your own machine: it uses your ssh. Or paste the script of each step yourself.";
 pub const PAUSE: &str = "Pause";
 pub const RESUME: &str = "Resume";
 pub const START_PROPOSED: &str = "Start";

@@ -8,6 +8,11 @@ pub const NEW_MACHINES_HINT: &str =
     "Without addresses, the machines of the former members are used.";
 pub const NEW_ADDRESS: &str = "New Raft address of this member (optional)";
 pub const NEW_ADDRESS_HINT: &str = "Only if it has moved since it joined the cluster.";
+pub const UNDO: &str = "The members return to the data that they had before the recovery.";
+pub const START_UNDO: &str = "Undo the recovery";
+pub const MEMBERS_BACK: &str = "Names of members that are back, separated by commas (optional)";
+pub const MEMBERS_BACK_HINT: &str =
+    "Members that were down before the recovery are started only if you name them.";
 pub const PREVIEW: &str = "A preview: run no command yet";
 pub const NO_PLAN: &str = "No plan is possible";
 pub const START_TITLE: &str = "Start";

@@ -14,12 +14,13 @@ use utoipa::{
 
 use crate::{
     AcceptedChange, AcknowledgeRequest, AdmissionQuery, AdmissionReviewRequest,
-    AdmissionReviewResponse, ByClusterQuery, ChangeResponse, ClusterItem, ClusterResponse,
-    ConfirmPlanRequest, Content, DecisionRequest, EndMaintenanceRequest, ExportAuditRequest,
-    ExportContent, IssueItem, List, ListActivityQuery, ListAuditQuery, ListClustersQuery,
-    ListGroupsQuery, ListMaintenanceQuery, ListPlansQuery, MaintenanceResponse, NoContent, NoQuery,
-    OctetStream, OneGroupQuery, PlainText, PlanResponse, PreviewChangeRequest, ReasonRequest,
-    ReleaseSnapshotsRequest, RestoreTestReport, RunScheduleRequest, SchedulePause,
+    AdmissionReviewResponse, ByClusterQuery, ChangeResponse, ClaimPlanRequest, ClusterItem,
+    ClusterResponse, ConfirmPlanRequest, Content, DecisionRequest, DeploymentResponse,
+    EndMaintenanceRequest, ExportAuditRequest, ExportContent, IssueItem, List, ListActivityQuery,
+    ListAuditQuery, ListClustersQuery, ListGroupsQuery, ListMaintenanceQuery, ListPlansQuery,
+    MaintenanceResponse, NoContent, NoQuery, OctetStream, OneGroupQuery, PlainText, PlanResponse,
+    PreviewChangeRequest, ReasonRequest, ReleaseSnapshotsRequest, ReportTaskRequest,
+    RestoreTestReport, RunScheduleRequest, SaveInstallationsRequest, SchedulePause,
     ServerSentEvents, SnapshotResponse, StartMaintenanceRequest, SubmitChangeRequest,
     SubmitPlanRequest,
 };
@@ -240,6 +241,19 @@ endpoints! {
         response: OK List<HostSummary>,
     }
 
+    /// How the members of a cluster are stopped and started, and their saved installations.
+    GetDeployment { name: String }: GET "/clusters/{name}/deployment" {
+        response: OK DeploymentResponse,
+        errors: [403, 404],
+    }
+
+    /// Save the results of an inspection. Printed scripts then use them.
+    SaveInstallations { name: String }: POST "/clusters/{name}/installations" {
+        body: SaveInstallationsRequest,
+        response: OK DeploymentResponse,
+        errors: [403, 404, 503],
+    }
+
     /// List maintenance, newest first.
     ListMaintenance: GET "/maintenance" {
         query: ListMaintenanceQuery,
@@ -341,13 +355,21 @@ endpoints! {
         errors: [403, 404, 409, 422, 503],
     }
 
-    /// Take over the step that the plan waits for. It succeeds once for each step, so that no command
-    /// runs twice. When the command of a restart has returned, end the `maintenance` of the step. The
-    /// plan waits for that.
+    /// Claim the step that the plan waits for. Without `take_over`, it succeeds once for each step, so that no
+    /// command runs twice. For a restart, each claim checks again that the member may stop. When its command has
+    /// returned, end the `maintenance` of the step. The plan waits for that.
     ClaimPlan { id: String }: POST "/plans/{id}/claim" {
-        body: DecisionRequest,
+        body: ClaimPlanRequest,
         response: OK PlanResponse,
         errors: [403, 404, 409, 422, 503],
+    }
+
+    /// Record the result of a task in the audit log. It confirms nothing, and is also accepted after the step or
+    /// the plan has ended.
+    ReportTask { id: String }: POST "/plans/{id}/report" {
+        body: ReportTaskRequest,
+        response: OK PlanResponse,
+        errors: [403, 404, 409, 503],
     }
 
     /// Approve a plan that another user requested. It starts with the last required approval.
@@ -416,7 +438,7 @@ endpoints! {
         errors: [404],
     }
 
-    /// Download a snapshot.
+    /// Download a snapshot. During a recovery of its cluster, also one that only a storage has.
     DownloadSnapshot { id: String }: GET "/snapshots/{id}/content" {
         response: OK OctetStream,
         errors: [403, 404],

@@ -12,6 +12,7 @@ mod changes;
 pub mod client;
 mod clusters;
 mod content;
+mod deployments;
 pub mod endpoints;
 mod input;
 mod kubernetes;
@@ -21,6 +22,6 @@ mod plans;
 mod snapshots;
 
 pub use self::{
-    audit::*, changes::*, clusters::*, content::*, input::*, kubernetes::*, maintenance::*,
-    plans::*, snapshots::*,
+    audit::*, changes::*, clusters::*, content::*, deployments::*, input::*, kubernetes::*,
+    maintenance::*, plans::*, snapshots::*,
 };

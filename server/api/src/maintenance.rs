@@ -128,6 +128,10 @@ pub struct EndMaintenanceRequest {
     /// The boot ID of the host now. It proves the reboot if it differs from that of the request.
     #[schema(pattern = "^[0-9A-Za-z-]{1,64}$")]
     pub boot_id: Option<String>,
+    /// Only record in the audit log that the work has failed. The members stay reserved, and the other fields
+    /// have no effect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed: Option<bool>,
 }
 
 impl From<EndMaintenanceRequest> for MaintenanceEnd {
@@ -136,6 +140,7 @@ impl From<EndMaintenanceRequest> for MaintenanceEnd {
             confirm: request.confirm,
             force: request.force,
             boot_id: request.boot_id,
+            failed: request.failed.unwrap_or(false),
         }
     }
 }

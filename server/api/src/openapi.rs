@@ -52,7 +52,11 @@ pub fn document() -> Value {
     restrict_to_variants::<StartMaintenanceRequest, MaintenanceTarget>(&mut schemas, "kind");
     schemas[&*SubmitChangeRequest::name()]["then"]["anyOf"] =
         json!([all_set(&["revision"]), all_set(&["fingerprint"])]);
-    schemas[&*SubmitPlanRequest::name()]["then"]["not"] = all_set(&["from", "from_snapshot"]);
+    schemas[&*SubmitPlanRequest::name()]["then"]["not"] = json!({ "anyOf": [
+        all_set(&["from", "from_snapshot"]),
+        all_set(&["from", "undo"]),
+        all_set(&["from_snapshot", "undo"]),
+    ] });
     // As in a plan. Generators fail on the map in one of its variants.
     merge_parts(&mut schemas[&*Goal::name()], &derived);
 

@@ -1,9 +1,9 @@
 //! Plans: their request, and their progress without the bookkeeping of the executor.
 
 use quorate_model::{
-    Actor, Approvals, ChangeId, Check, ClusterName, Expect, Goal, Member, MemberId, Needed,
-    NextStep, Picture, Plan, PlanRequest, PlanState, PlanStep, PlanStepKind, PlanStepState,
-    Recovery, RecoveryMethod, RecoveryProof, RecoverySource, Task, Timestamp,
+    Actor, Approvals, ChangeId, Check, ClusterName, Expect, Goal, MachineTask, Member, MemberId,
+    Needed, NextStep, Picture, Plan, PlanRequest, PlanState, PlanStep, PlanStepKind, PlanStepState,
+    Recovery, RecoveryMethod, RecoveryProof, RecoverySource, Task, TaskPart, TaskResult, Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -67,6 +67,10 @@ pub struct SubmitPlanRequest {
     pub from: Option<String>,
     /// For `recover`, in place of `from`: the ID of a snapshot, or `latest`.
     pub from_snapshot: Option<String>,
+    /// For `recover`, in place of a source: the ID of the latest recovery. The cluster returns to the data
+    /// from before it. `with` then names members that were down at that time, and are back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub undo: Option<String>,
     /// The group, in a program with many groups. Without it, the plan is about its hosts.
     pub group: Option<String>,
     /// The membership that the caller saw. This or `digest` is required, except in a dry run.
@@ -95,6 +99,7 @@ impl SubmitPlanRequest {
             expect: None,
             from: None,
             from_snapshot: None,
+            undo: None,
             group: None,
             revision: None,
             digest: None,
@@ -109,6 +114,10 @@ impl SubmitPlanRequest {
             let title = format!("The goal `{}` needs `{field}`.", self.goal);
             MalformedRequest::new(title, "Add it to the request.")
         };
+        let sources = [&self.from, &self.from_snapshot, &self.undo]
+            .into_iter()
+            .flatten()
+            .count();
         Ok(match self.goal {
             GoalName::Replace => Goal::Replace {
                 member: self.member.take().ok_or_else(|| needs("member"))?,
@@ -128,15 +137,16 @@ impl SubmitPlanRequest {
                 expect: self.expect.take().unwrap_or(Expect::Restart),
             },
             GoalName::Defragment => Goal::Defragment,
-            GoalName::Recover if self.from.is_some() && self.from_snapshot.is_some() => {
+            GoalName::Recover if sources > 1 => {
                 return Err(MalformedRequest::new(
                     "A recovery has only one source.",
-                    "Remove `from` or `from_snapshot`.",
+                    "Send only one of `from`, `from_snapshot` and `undo`.",
                 ));
             }
             GoalName::Recover => Goal::Recover {
                 from: self.from.take(),
                 from_snapshot: self.from_snapshot.take(),
+                undo: self.undo.take(),
                 with: self.with.take().unwrap_or_default(),
             },
         })
@@ -169,6 +179,7 @@ impl TryFrom<SubmitPlanRequest> for PlanRequest {
                 ("expect", request.expect.is_some()),
                 ("from", request.from.is_some()),
                 ("from_snapshot", request.from_snapshot.is_some()),
+                ("undo", request.undo.is_some()),
             ],
         )?;
         Ok(Self {
@@ -196,6 +207,43 @@ pub struct ConfirmPlanRequest {
     pub digest: Option<String>,
 }
 
+#[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ClaimPlanRequest {
+    /// The number of the step, from 1. The request is refused if the plan is at another step.
+    #[serde(default, deserialize_with = "whole_number")]
+    #[schema(format = Int64)]
+    pub step: Option<usize>,
+    /// Succeed also if the step is claimed, and keep the proof of its restart. Only for a command that is safe to
+    /// run twice, even at the same time.
+    pub take_over: Option<bool>,
+    /// The boot ID of the host before its reboot. A claim that is taken over keeps its first one.
+    #[schema(pattern = "^[0-9A-Za-z-]{1,64}$")]
+    pub boot_id: Option<String>,
+    /// Saved in the audit log.
+    #[schema(max_length = 500)]
+    pub reason: Option<String>,
+    /// The digest of the plan, as you read it.
+    pub digest: Option<String>,
+}
+
+/// It has no output of the task, which may contain secrets.
+#[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ReportTaskRequest {
+    /// The number of a manual step that has begun, from 1.
+    #[serde(deserialize_with = "step_number")]
+    #[schema(format = Int64)]
+    pub step: usize,
+    /// By default, the report is about the step's own task.
+    pub part: Option<TaskPart>,
+    pub result: TaskResult,
+}
+
+fn step_number<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<usize, D::Error> {
+    whole_number(deserializer)?.ok_or_else(|| serde::de::Error::missing_field("step"))
+}
+
 /// A whole job, as a fixed list of changes, waits and manual tasks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Plan)]
@@ -221,6 +269,8 @@ pub struct PlanResponse {
     pub steps: Vec<PlanStepResponse>,
     /// SHA-256 of the cluster, its members and the steps, in hex. Approvals are bound to it.
     pub digest: String,
+    /// The digest of all but the tasks on machines. With it, `quorate ctl` verifies that `digest` covers those.
+    pub digest_basis: Option<String>,
     /// The warnings of all steps. The dry run of a recovery can contain a refusal: it is then a runbook,
     /// and cannot be started now.
     pub checks: Vec<Check>,
@@ -288,6 +338,7 @@ impl From<Plan> for PlanResponse {
             next_steps: plan.next_steps,
             steps: plan.steps.into_iter().map(PlanStepResponse::from).collect(),
             digest: plan.digest,
+            digest_basis: Some(plan.digest_basis),
             checks: plan.checks,
             notes: plan.notes,
             before: plan.before,
@@ -331,6 +382,11 @@ pub struct PlanStepResponse {
     pub host: Option<String>,
     /// A POSIX shell script. Run it only while the step is current and the plan is `waiting`.
     pub command: Option<String>,
+    /// What `command` does on a member's machine, for a client that builds the script itself. Its host and its
+    /// kind of action never change. A step that is not manual has one only while it waits for an unseal. Later
+    /// versions add actions.
+    #[serde(default, deserialize_with = "quorate_model::newer::if_known")]
+    pub machine_task: Option<MachineTask>,
     /// Quorate cannot observe the end of this step, so a person must confirm it.
     pub needs_confirmation: bool,
     /// A client runs the command of this step, so no other may. Resuming the plan frees it.
@@ -372,6 +428,7 @@ impl From<PlanStep> for PlanStepResponse {
             member_id: step.member_id,
             host: step.host,
             command: step.command,
+            machine_task: step.machine_task,
             needs_confirmation: step.needs_confirmation,
             claimed: step.claimed,
             timeout_ms: step.timeout_ms,
@@ -388,7 +445,8 @@ impl From<PlanStep> for PlanStepResponse {
 #[schema(as = Recovery)]
 pub struct RecoveryResponse {
     /// `survivor`: a member becomes the only voter. `rebuild`: the members are stopped, and the cluster is
-    /// built from a snapshot. `restore`: the running cluster takes the snapshot.
+    /// built from a snapshot. `restore`: the running cluster takes the snapshot. `undo`: the members return to
+    /// their former data.
     pub method: RecoveryMethod,
     /// Best first.
     pub sources: Vec<RecoverySource>,

@@ -226,6 +226,7 @@ fn of_api(action: AuditAction) -> (u32, &'static str) {
         | AuditAction::PlanApproved
         | AuditAction::PlanDenied
         | AuditAction::PlanStepClaimed
+        | AuditAction::PlanTaskReported
         | AuditAction::PlanStepDone
         | AuditAction::PlanStepReopened
         | AuditAction::PlanConfirmed
@@ -238,11 +239,13 @@ fn of_api(action: AuditAction) -> (u32, &'static str) {
         | AuditAction::PolicyResumed
         | AuditAction::WorkUnreadable
         | AuditAction::ClusterUnblocked
+        | AuditAction::InstallationsSaved
         | AuditAction::MaintenanceStart
         | AuditAction::MaintenanceRequested
         | AuditAction::MaintenanceStarted
         | AuditAction::MaintenanceForced
         | AuditAction::MaintenanceEnd
+        | AuditAction::MaintenanceWorkFailed
         | AuditAction::MaintenanceReleased
         | AuditAction::MaintenanceEnded
         | AuditAction::SnapshotStored

@@ -290,6 +290,7 @@ const fn table_of(action: AuditAction) -> Option<ReportTable> {
         | AuditAction::PlanApproved
         | AuditAction::PlanDenied
         | AuditAction::PlanStepClaimed
+        | AuditAction::PlanTaskReported
         | AuditAction::PlanStepDone
         | AuditAction::PlanStepReopened
         | AuditAction::PlanConfirmed
@@ -305,6 +306,7 @@ const fn table_of(action: AuditAction) -> Option<ReportTable> {
         | AuditAction::MaintenanceStarted
         | AuditAction::MaintenanceForced
         | AuditAction::MaintenanceEnd
+        | AuditAction::MaintenanceWorkFailed
         | AuditAction::MaintenanceReleased
         | AuditAction::MaintenanceEnded
         | AuditAction::SnapshotStored
@@ -351,6 +353,7 @@ const fn table_of(action: AuditAction) -> Option<ReportTable> {
         | AuditAction::Plan
         | AuditAction::WorkUnreadable
         | AuditAction::ClusterUnblocked
+        | AuditAction::InstallationsSaved
         | AuditAction::SnapshotsFound
         | AuditAction::SnapshotsLost
         | AuditAction::SnapshotsReleased

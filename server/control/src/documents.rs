@@ -3,7 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use quorate_model::{Change, Event, Grant, Maintenance, Membership, Plan, RestoreTest};
+use quorate_model::{
+    Change, Event, Grant, Installation, Maintenance, Membership, Plan, RestoreTest,
+};
 use quorate_schedule::ScheduleProgress;
 use serde_json::Value;
 
@@ -24,6 +26,7 @@ quorate_database::documents! {
     change: Change = 1;
     event: Event = 1;
     grants: Vec<Grant> = 1;
+    installations: Vec<Installation> = 1;
     maintenance: Maintenance = 1;
     member_addresses: SavedAddresses = 1;
     membership: Membership = 1;

@@ -15,6 +15,7 @@ pub(crate) mod diagnosis;
 pub(crate) mod events;
 mod groups;
 pub(crate) mod hosts;
+mod installations;
 pub(crate) mod issues;
 pub(crate) mod join_rules;
 pub(crate) mod known_addresses;

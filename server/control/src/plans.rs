@@ -36,6 +36,7 @@ mod restart;
 mod run;
 pub(crate) mod store;
 mod submit;
+mod tasks;
 
 /// Plans: preview, submit, approve, run, pause.
 #[derive(Clone)]

@@ -302,10 +302,10 @@ impl Snapshots {
         if !self.is_allowed(operator, download, &snapshot.cluster) {
             return Err(refuse(Some(&snapshot.cluster)).await);
         }
-        let file = self
-            .file_to_hand_out(&snapshot)
-            .ok_or_else(missing)?
-            .to_owned();
+        let file = match self.file_to_hand_out(&snapshot) {
+            Some(file) if snapshot.here => file.to_owned(),
+            _ => self.stage_stored(&snapshot).await?.ok_or_else(missing)?,
+        };
         let action = ProtectedAction::Download {
             cluster: snapshot.cluster.clone(),
             snapshot: id.to_owned(),

@@ -15,7 +15,7 @@ use quorate_database::{
     query_scalar,
 };
 use quorate_model::{
-    Change, Event, Grant, Maintenance, Membership, Plan, RestoreTest, UnreadableKind,
+    Change, Event, Grant, Installation, Maintenance, Membership, Plan, RestoreTest, UnreadableKind,
     UnreadableWork,
 };
 use serde::de::Error as _;
@@ -60,6 +60,7 @@ const COLUMNS: &[Column] = &[
     column::<Membership>("clusters", "membership", UNKNOWN),
     column::<PollSummary>("clusters", "summary", UNKNOWN),
     column::<SavedAddresses>("clusters", "addresses", UNKNOWN),
+    column::<Vec<Installation>>("clusters", "installations", UNKNOWN),
     column::<Maintenance>("maintenance", "document", DELETE_ROW),
     column::<Requester>("maintenance", "requester", DELETE_ROW),
     Column {

@@ -6,12 +6,12 @@ use quorate_api::{
     ByClusterQuery, ChangeResponse, DecisionRequest, PreviewChangeRequest, SubmitChangeRequest,
     client::{ApiClient, ClientError, Received},
     endpoints::{
-        ApproveChange, CancelChange, DenyChange, Endpoint, GetChange, ListChanges, PreviewChange,
-        SubmitChange,
+        ApproveChange, CancelChange, DenyChange, Endpoint, GetChange, GetSnapshot, ListChanges,
+        PreviewChange, SubmitChange,
     },
 };
 use quorate_domain::text;
-use quorate_model::{Action, ChangeId, ChangeState, MemberId, Verb};
+use quorate_model::{Action, ChangeId, ChangeState, CopyState, MemberId, Verb};
 use serde::{Serialize, de::DeserializeOwned};
 
 use crate::{
@@ -109,6 +109,11 @@ impl ChangeArgs {
         outline: &Outline<'_>,
     ) -> Result<Option<Exit>, CtlError> {
         self.print_preview(preview, outline, |_| outline.print());
+        self.decide(outline)
+    }
+
+    /// The second half of [`Self::review`], for a preview that is printed already.
+    pub fn decide(&self, outline: &Outline<'_>) -> Result<Option<Exit>, CtlError> {
         if outline.is_refused() {
             output::print_failure("refused by a check; nothing was changed");
             return Ok(Some(Exit::Refused));
@@ -293,11 +298,38 @@ async fn follow(mut waiter: Waiter<'_>, id: &ChangeId, read: &ReadArgs) -> Resul
     if read.json {
         output::json(&change.json);
     }
-    Ok(exit_of(change.state).unwrap_or(Exit::OutcomeUnknown))
+    Ok(exit_of_settled(&mut waiter, &change).await)
+}
+
+/// A snapshot that is missing in a storage is a failure for a script, although its change has succeeded.
+pub async fn exit_of_settled(waiter: &mut Waiter<'_>, change: &ChangeResponse) -> Exit {
+    let exit = exit_of(change.state).unwrap_or(Exit::OutcomeUnknown);
+    let has_copies = exit == Exit::Done && !change.storage.is_empty();
+    let Some(id) = change.snapshot.clone().filter(|_| has_copies) else {
+        return exit;
+    };
+    let Ok(snapshot) = waiter.get(&GetSnapshot { id }).await else {
+        output::print_failure(
+            "it is unknown whether the snapshot is stored; `quorate ctl snapshots` shows it",
+        );
+        return Exit::OutcomeUnknown;
+    };
+    let Some(copy) = snapshot
+        .copies
+        .iter()
+        .find(|copy| copy.state == CopyState::Pending)
+    else {
+        return exit;
+    };
+    output::print_failure(&format!(
+        "the snapshot of {} is not stored in {}; run `sudo quorate check` on Quorate's machine",
+        snapshot.cluster, copy.storage
+    ));
+    Exit::Failed
 }
 
 /// `None` while the change goes on by itself.
-pub const fn exit_of(state: ChangeState) -> Option<Exit> {
+const fn exit_of(state: ChangeState) -> Option<Exit> {
     match state {
         ChangeState::Queued | ChangeState::Running => None,
         ChangeState::Succeeded => Some(Exit::Done),

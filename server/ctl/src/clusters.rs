@@ -108,10 +108,11 @@ pub async fn show(
     client: &ApiClient,
     name: &str,
     group: Option<&str>,
+    with_scripts: bool,
     read: &ReadArgs,
 ) -> Result<Exit, CtlError> {
     let cluster = get(client, name, group).await?;
-    Ok(read.print(&cluster, print_cluster))
+    Ok(read.print(&cluster, |cluster| print_cluster(cluster, with_scripts)))
 }
 
 async fn get(
@@ -126,7 +127,7 @@ async fn get(
     }
 }
 
-fn print_cluster(cluster: &ClusterResponse) {
+fn print_cluster(cluster: &ClusterResponse, with_scripts: bool) {
     output::print(
         TerminalLine::styled(style::BOLD, cluster.name.as_str())
             .then(": ")
@@ -150,7 +151,11 @@ fn print_cluster(cluster: &ClusterResponse) {
                 .then("  ")
                 .then(&issue.text),
         );
-        print_next_steps(&issue.next_steps);
+        if with_scripts {
+            print_next_steps(&issue.next_steps);
+        } else {
+            print_next_steps(&issue.without_scripts(cluster.name.as_str()).next_steps);
+        }
     }
 }
 

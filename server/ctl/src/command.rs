@@ -12,8 +12,10 @@ use crate::{
     error::CtlError,
     exit::Exit,
     maintenance, output,
-    plans::{self, recovery::RecoveryArgs},
-    policy, schedules,
+    plans::{self, progress::Attendant, recovery::RecoveryArgs},
+    policy,
+    runner::{RecoveryRunArgs, RunArgs},
+    schedules,
     show::ReadArgs,
     snapshots, watch,
 };
@@ -43,10 +45,15 @@ enum Command {
     Clusters(ReadArgs),
     /// List machines with their members, and whether each may stop now
     Hosts(ReadArgs),
+    /// Show how the members are installed, over ssh; saves the result if you are an administrator
+    Inspect(crate::runner::inspect::InspectArgs),
     /// Show the current state of a cluster
     Show {
         /// Name of the cluster
         cluster: String,
+        /// Also print the long scripts of its issues
+        #[arg(long)]
+        scripts: bool,
         /// Raft group, in a program with many groups
         #[arg(long)]
         group: Option<String>,
@@ -75,6 +82,8 @@ enum Command {
     },
     /// Wait until every voter has replicated without a break for 10 s
     Wait(clusters::WaitArgs),
+    /// Patch and reboot hosts over ssh, one after another, without losing a quorum
+    Reboot(crate::reboot::RebootArgs),
     /// Ask whether members may be stopped, and reserve the answer
     #[command(subcommand)]
     Maintenance(maintenance::MaintenanceCommand),
@@ -85,8 +94,14 @@ enum Command {
         #[command(flatten)]
         recovery: RecoveryArgs,
         #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        after: RecoveryRunArgs,
+        #[command(flatten)]
         args: change::ChangeArgs,
     },
+    /// Download a snapshot, and decrypt it
+    DownloadSnapshot(snapshots::content::DownloadArgs),
     /// Upload the decrypted snapshot that a recovery waits for
     UploadSnapshot(plans::recovery::UploadArgs),
     /// List plans, newest first
@@ -269,11 +284,13 @@ async fn execute(client: &ApiClient, command: Command) -> Result<Exit, CtlError>
     match command {
         Command::Clusters(read) => clusters::list(client, &read).await,
         Command::Hosts(read) => clusters::list_hosts(client, &read).await,
+        Command::Inspect(args) => args.execute(client).await,
         Command::Show {
             cluster,
             group,
             read,
-        } => clusters::show(client, &cluster, group.as_deref(), &read).await,
+            scripts,
+        } => clusters::show(client, &cluster, group.as_deref(), scripts, &read).await,
         Command::Groups {
             cluster,
             class,
@@ -290,9 +307,27 @@ async fn execute(client: &ApiClient, command: Command) -> Result<Exit, CtlError>
         }
         Command::Watch { cluster, read } => watch::cluster(client, cluster, &read).await,
         Command::Wait(args) => args.execute(client).await,
+        Command::Reboot(args) => Box::pin(args.execute(client)).await,
         Command::Maintenance(command) => command.execute(client).await,
         Command::Goal(command) => command.execute(client).await,
-        Command::Recover { recovery, args } => recovery.execute(client, &args).await,
+        Command::Recover {
+            recovery,
+            run,
+            after,
+            args,
+        } => {
+            recovery
+                .execute(
+                    client,
+                    &args,
+                    &RunArgs {
+                        recovery: after,
+                        ..run
+                    },
+                )
+                .await
+        }
+        Command::DownloadSnapshot(args) => args.execute(client).await,
         Command::UploadSnapshot(args) => args.execute(client).await,
         Command::Plans { cluster, read } => plans::list(client, cluster, &read).await,
         Command::Plan(command) => command.execute(client).await,
@@ -355,7 +390,7 @@ async fn execute(client: &ApiClient, command: Command) -> Result<Exit, CtlError>
             }
             None => {
                 let goal = SubmitPlanRequest::new(GoalName::Defragment);
-                plans::request(client, cluster, goal, &args, None).await
+                plans::request(client, cluster, goal, &args, Attendant::Person).await
             }
         },
         Command::CheckIntegrity(change) => change.request(client, Action::CheckIntegrity).await,

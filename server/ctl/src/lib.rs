@@ -15,6 +15,8 @@ pub mod output;
 mod plans;
 mod policy;
 mod preview;
+mod reboot;
+mod runner;
 mod schedules;
 mod show;
 pub mod signals;

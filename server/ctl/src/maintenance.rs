@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use quorate_api::{
     EndMaintenanceRequest, List, ListMaintenanceQuery, MaintainedMemberResponse,
     MaintenanceResponse, StartMaintenanceRequest,
-    client::{ApiClient, ClientError, Received},
+    client::{ApiClient, Received},
     endpoints::{EndMaintenance, GetMaintenance, ListMaintenance, StartMaintenance},
 };
 use quorate_clock::TimeSpan;
@@ -118,31 +118,6 @@ impl TargetArgs {
         }
     }
 
-    /// Asks whether the members may stop, and reserves nothing.
-    async fn preview(
-        &self,
-        client: &ApiClient,
-        expect: Expect,
-    ) -> Result<Received<StopPreview>, ClientError> {
-        client
-            .dry_run(&StartMaintenance {}, &self.request(expect))
-            .await
-    }
-
-    /// The clusters and the IDs of its members, which `start` may have got by other names. A wrong name fails,
-    /// so that it does not pass for success.
-    async fn resolve(&self, waiter: &mut Waiter<'_>) -> Result<Vec<StopVerdict>, CtlError> {
-        let client = waiter.client();
-        match waiter
-            .retry(async || self.preview(client, Expect::Nothing).await)
-            .await
-        {
-            // Members in maintenance block their own cluster.
-            Err(CtlError::Problem(problem)) if problem.status == 422 => Ok(problem.blocking),
-            preview => Ok(preview?.value.clusters),
-        }
-    }
-
     fn names_cluster(&self, cluster: &ClusterName) -> bool {
         self.cluster.as_deref() == Some(cluster.as_str())
     }
@@ -236,7 +211,7 @@ impl StartArgs {
             ..self.request(expect)?
         };
         let granted = if self.wait {
-            self.await_turn(client, request, &stop_signals()?).await?
+            await_turn(client, request, self.timeout, &stop_signals()?).await?
         } else {
             client
                 .post(&StartMaintenance {}, &request)
@@ -269,41 +244,10 @@ impl StartArgs {
 
     async fn ask(&self, client: &ApiClient, expect: Expect) -> Result<Exit, CtlError> {
         self.require_target()?;
-        let preview = self.target.preview(client, expect).await?;
+        let preview = client
+            .dry_run(&StartMaintenance {}, &self.target.request(expect))
+            .await?;
         Ok(self.read.print(&preview, print_preview))
-    }
-
-    /// Queues the request, and returns the maintenance once it is granted.
-    async fn await_turn(
-        &self,
-        client: &ApiClient,
-        mut request: StartMaintenanceRequest,
-        stop: &CancellationToken,
-    ) -> Result<Received<MaintenanceResponse>, CtlError> {
-        request.wait = true;
-        request.wait_timeout_ms = Some(self.timeout.ms);
-        let mut waiter = Waiter::new(client, self.timeout.duration()).or_until(stop);
-        let mut maintenance = waiter.post(&StartMaintenance {}, &request).await?;
-        let id = maintenance.id.clone();
-        while maintenance.state == MaintenanceState::Waiting {
-            report(&mut waiter, &maintenance);
-            let polled = if waiter.pause().await {
-                waiter.get(&GetMaintenance { id: id.clone() }).await
-            } else {
-                let text = "gave up waiting; do not stop the members".to_owned();
-                Err(CtlError::Ended(Exit::Refused, text))
-            };
-            // A request that stays in the queue would be granted with nobody there to end it.
-            if polled.is_err() {
-                withdraw(&mut waiter, &id).await?;
-            }
-            maintenance = polled?;
-        }
-        if maintenance.state == MaintenanceState::Active {
-            return Ok(maintenance);
-        }
-        let text = format!("do not stop the members: {}", state_line(&maintenance));
-        Err(CtlError::Ended(Exit::Refused, text))
     }
 }
 
@@ -353,6 +297,7 @@ impl EndArgs {
                 confirm: self.confirm,
                 force: self.force,
                 boot_id: self.boot_id,
+                failed: None,
             };
             for maintenance in &mut all {
                 let id = maintenance.id.clone();
@@ -411,7 +356,8 @@ impl EndArgs {
         {
             Vec::new()
         } else {
-            target.resolve(waiter).await?
+            // `start` may have got the members by other names.
+            read_verdicts(waiter, &target.request(Expect::Nothing)).await?
         };
         let (mut own, others): (Vec<_>, Vec<_>) = open
             .into_items()
@@ -462,7 +408,7 @@ impl RunMaintenanceArgs {
             .holder
             .get_or_insert_with(|| format!("run-{:016x}", rand::random::<u64>()));
         let stop = stop_signals()?;
-        let granted = start.await_turn(client, request, &stop).await?;
+        let granted = await_turn(client, request, start.timeout, &stop).await?;
         let id = &granted.id;
         print_warnings(&granted);
         output::print_error(format!("quorate: {}", state_line(&granted)));
@@ -526,6 +472,55 @@ impl RunMaintenanceArgs {
     }
 }
 
+/// Asks whether the members may stop, and reserves nothing. If a cluster refuses, only those that refuse are
+/// listed. A wrong name fails, so that it does not pass for success.
+pub async fn read_verdicts(
+    waiter: &mut Waiter<'_>,
+    request: &StartMaintenanceRequest,
+) -> Result<Vec<StopVerdict>, CtlError> {
+    let client = waiter.client();
+    match waiter
+        .retry(async || client.dry_run(&StartMaintenance {}, request).await)
+        .await
+    {
+        Err(CtlError::Problem(problem)) if problem.status == 422 => Ok(problem.blocking),
+        preview => Ok(preview?.value.clusters),
+    }
+}
+
+/// Queues the request, and returns the maintenance once it is granted.
+pub async fn await_turn(
+    client: &ApiClient,
+    mut request: StartMaintenanceRequest,
+    timeout: TimeSpan,
+    stop: &CancellationToken,
+) -> Result<Received<MaintenanceResponse>, CtlError> {
+    request.wait = true;
+    request.wait_timeout_ms = Some(timeout.ms);
+    let mut waiter = Waiter::new(client, timeout.duration()).or_until(stop);
+    let mut maintenance = waiter.post(&StartMaintenance {}, &request).await?;
+    let id = maintenance.id.clone();
+    while maintenance.state == MaintenanceState::Waiting {
+        report(&mut waiter, &maintenance);
+        let polled = if waiter.pause().await {
+            waiter.get(&GetMaintenance { id: id.clone() }).await
+        } else {
+            let text = "gave up waiting; do not stop the members".to_owned();
+            Err(CtlError::Ended(Exit::Refused, text))
+        };
+        // A request that stays in the queue would be granted with nobody there to end it.
+        if polled.is_err() {
+            withdraw(&mut waiter, &id).await?;
+        }
+        maintenance = polled?;
+    }
+    if maintenance.state == MaintenanceState::Active {
+        return Ok(maintenance);
+    }
+    let text = format!("do not stop the members: {}", state_line(&maintenance));
+    Err(CtlError::Ended(Exit::Refused, text))
+}
+
 /// Ends a maintenance for which nothing was stopped. It may just have been granted, and would then
 /// wait for a restart without the confirmation.
 async fn withdraw(waiter: &mut Waiter<'_>, id: &str) -> Result<(), CtlError> {
@@ -557,18 +552,29 @@ async fn await_end(
 ) -> Result<Received<MaintenanceResponse>, CtlError> {
     loop {
         let maintenance = waiter.get(&GetMaintenance { id: id.to_owned() }).await?;
-        if maintenance.state == MaintenanceState::Ended {
-            if !maintenance.is_back && maintenance.granted_at.is_some() {
-                let text = format!("the members may not be back: {}", state_line(&maintenance));
-                return Err(CtlError::Ended(Exit::Failed, text));
-            }
+        if are_back(waiter, &maintenance)? {
             return Ok(maintenance);
         }
-        report(waiter, &maintenance);
         if !waiter.pause().await {
             return Err(not_ended(&maintenance));
         }
     }
+}
+
+/// Whether it has ended with its members back. While it is open, prints what it waits for.
+pub fn are_back(
+    waiter: &mut Waiter<'_>,
+    maintenance: &MaintenanceResponse,
+) -> Result<bool, CtlError> {
+    if maintenance.state != MaintenanceState::Ended {
+        report(waiter, maintenance);
+        return Ok(false);
+    }
+    if !maintenance.is_back && maintenance.granted_at.is_some() {
+        let text = format!("the members may not be back: {}", state_line(maintenance));
+        return Err(CtlError::Ended(Exit::Failed, text));
+    }
+    Ok(true)
 }
 
 /// The error of a wait that is over, with the way to go on.
@@ -591,7 +597,8 @@ fn not_ended(maintenance: &MaintenanceResponse) -> CtlError {
     }
 }
 
-fn stop_signals() -> Result<CancellationToken, CtlError> {
+/// Cancelled by SIGINT or SIGTERM.
+pub fn stop_signals() -> Result<CancellationToken, CtlError> {
     let failed = |error| CtlError::Ended(Exit::Failed, format!("cannot handle signals: {error}"));
     signals::stop().map_err(failed)
 }
@@ -603,7 +610,7 @@ fn report(waiter: &mut Waiter<'_>, maintenance: &MaintenanceResponse) {
 }
 
 /// `maintenance 0193… of host db-14: active until 2026-11-21T14:30:00Z`
-fn state_line(maintenance: &MaintenanceResponse) -> String {
+pub fn state_line(maintenance: &MaintenanceResponse) -> String {
     let rest = match maintenance
         .outcome
         .as_ref()

@@ -2,8 +2,9 @@
 //! an existing plan.
 
 pub mod display;
-mod progress;
+pub mod progress;
 pub mod recovery;
+mod replace_host;
 mod unknown;
 
 use clap::{Args, Subcommand};
@@ -18,7 +19,10 @@ use quorate_api::{
 use quorate_model::{Expect, PlanState, ReasonCode};
 use serde::Serialize;
 
-use self::display::{print_details, print_state, step_text};
+use self::{
+    display::{print_details, print_state, step_text},
+    progress::Attendant,
+};
 use crate::{
     change::{self, ChangeArgs},
     error::CtlError,
@@ -26,6 +30,7 @@ use crate::{
     member_command::expect_parser,
     output,
     preview::{Outline, confirmed},
+    runner::{Consent, Job, RecoveryRunArgs, RunArgs, ssh::Ssh},
     show::ReadArgs,
     wait::{RequestEffect, WaitLimit},
 };
@@ -36,12 +41,19 @@ pub enum GoalCommand {
     /// Replace a member with a new one or with a learner
     Replace {
         /// Name of the cluster
-        cluster: String,
+        #[arg(required_unless_present = "host")]
+        cluster: Option<String>,
         /// Name, ID, host or pod of the member
-        member: String,
+        #[arg(required_unless_present = "host")]
+        member: Option<String>,
+        /// Replace the members of all clusters on this machine with the host in --with; repeat it for its other names
+        #[arg(long, conflicts_with_all = ["cluster", "member", "group"])]
+        host: Vec<String>,
         /// Address of the new member, NAME=ADDRESS, or a member that has joined already
         #[arg(long, value_name = "ADDRESS|MEMBER", required = true)]
         with: Vec<String>,
+        #[command(flatten)]
+        run: RunArgs,
         #[command(flatten)]
         args: ChangeArgs,
     },
@@ -59,6 +71,8 @@ pub enum GoalCommand {
         #[arg(long, value_name = "MEMBER", num_args = 1..)]
         remove: Vec<String>,
         #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
         args: ChangeArgs,
     },
     /// Move all members out of a zone
@@ -72,6 +86,8 @@ pub enum GoalCommand {
         #[arg(long, value_name = "ADDRESS|MEMBER", num_args = 1..)]
         with: Vec<String>,
         #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
         args: ChangeArgs,
     },
     /// Restart or upgrade all members, one after another
@@ -84,11 +100,16 @@ pub enum GoalCommand {
         version: Option<String>,
         /// Shell command that restarts one member; implies --wait. Runs on this machine, with
         /// MEMBER_NAME and MEMBER_HOST set
-        #[arg(long, value_name = "COMMAND", requires = "expect")]
+        #[arg(long, value_name = "COMMAND", requires = "expect", conflicts_with_all = ["run", "before", "gone"])]
         exec: Option<String>,
+        /// Shell command that runs on each host before its restart, as root
+        #[arg(long, value_name = "COMMAND", requires = "run")]
+        before: Option<String>,
         /// What happens to each member in its turn; without --exec, the default is restart
         #[arg(long, value_parser = expect_parser())]
         expect: Option<Expect>,
+        #[command(flatten)]
+        run: RunArgs,
         #[command(flatten)]
         args: ChangeArgs,
     },
@@ -98,23 +119,44 @@ impl GoalCommand {
     pub async fn execute(self, client: &ApiClient) -> Result<Exit, CtlError> {
         match self {
             Self::Replace {
-                cluster,
-                member,
+                cluster: None,
+                host,
                 with,
+                run,
+                mut args,
+                ..
+            } => {
+                args.wait |= run.run;
+                let replacement = replace_host::HostReplacement {
+                    client,
+                    old: host,
+                    with,
+                    run,
+                    args,
+                };
+                Box::pin(replacement.execute()).await
+            }
+            Self::Replace {
+                cluster: Some(cluster),
+                member,
+                host: _,
+                with,
+                run,
                 args,
             } => {
                 let goal = SubmitPlanRequest {
-                    member: Some(member),
+                    member,
                     with: Some(with),
                     ..SubmitPlanRequest::new(GoalName::Replace)
                 };
-                request(client, cluster, goal, &args, None).await
+                request_or_run(client, cluster, goal, &args, &run).await
             }
             Self::Resize {
                 cluster,
                 voters,
                 with,
                 remove,
+                run,
                 args,
             } => {
                 let goal = SubmitPlanRequest {
@@ -123,12 +165,13 @@ impl GoalCommand {
                     remove: Some(remove),
                     ..SubmitPlanRequest::new(GoalName::Resize)
                 };
-                request(client, cluster, goal, &args, None).await
+                request_or_run(client, cluster, goal, &args, &run).await
             }
             Self::Evacuate {
                 cluster,
                 zone,
                 with,
+                run,
                 args,
             } => {
                 let goal = SubmitPlanRequest {
@@ -136,13 +179,15 @@ impl GoalCommand {
                     with: Some(with),
                     ..SubmitPlanRequest::new(GoalName::Evacuate)
                 };
-                request(client, cluster, goal, &args, None).await
+                request_or_run(client, cluster, goal, &args, &run).await
             }
             Self::Restart {
                 cluster,
                 version,
                 exec,
+                before,
                 expect,
+                run,
                 args,
             } => {
                 let goal = SubmitPlanRequest {
@@ -150,7 +195,15 @@ impl GoalCommand {
                     expect,
                     ..SubmitPlanRequest::new(GoalName::Restart)
                 };
-                request(client, cluster, goal, &args, exec.as_deref()).await
+                match &exec {
+                    Some(command) => {
+                        request(client, cluster, goal, &args, Attendant::Exec(command)).await
+                    }
+                    None => {
+                        request_or_run(client, cluster, goal, &args, &RunArgs { before, ..run })
+                            .await
+                    }
+                }
             }
         }
     }
@@ -162,29 +215,71 @@ pub async fn request(
     cluster: String,
     goal: SubmitPlanRequest,
     args: &ChangeArgs,
-    exec: Option<&str>,
+    attendant: Attendant<'_>,
 ) -> Result<Exit, CtlError> {
-    let preview = match preview(client, cluster, &goal, args).await {
-        // A script that is run again must not fail.
-        Err(CtlError::Problem(problem))
-            if problem
-                .checks
-                .iter()
-                .any(|check| check.code == ReasonCode::NothingToDo) =>
-        {
-            output::print_error(format!("quorate: {}", problem.title));
-            return Ok(Exit::Done);
-        }
-        other => other?,
+    let Some(preview) = unless_reached(preview(client, cluster, &goal, args).await)? else {
+        return Ok(Exit::Done);
     };
-    if exec.is_some() {
+    if matches!(attendant, Attendant::Exec(_)) {
         unknown::check_exec(&preview)?;
     }
     unknown::warn(&preview);
     if let Some(exit) = args.review(&preview, &Outline::of_plan(&preview, step_text))? {
         return Ok(exit);
     }
-    submit(client, goal, &preview, args, exec).await
+    submit(client, goal, &preview, args, attendant).await
+}
+
+/// Like [`request`]. With `--run`, the user confirms after the hosts are shown and checked.
+async fn request_or_run(
+    client: &ApiClient,
+    cluster: String,
+    goal: SubmitPlanRequest,
+    args: &ChangeArgs,
+    run: &RunArgs,
+) -> Result<Exit, CtlError> {
+    if !run.run {
+        return request(client, cluster, goal, args, Attendant::Person).await;
+    }
+    let args = &ChangeArgs {
+        wait: true,
+        ..args.clone()
+    };
+    let Some(preview) = unless_reached(preview(client, cluster.clone(), &goal, args).await)? else {
+        return Ok(Exit::Done);
+    };
+    let outline = Outline::of_plan(&preview, step_text);
+    args.print_preview(&preview, &outline, |_| outline.print());
+    let ssh = Ssh::from_environment();
+    let mut job = Job::admit(client, &cluster, &goal, &preview, run).await?;
+    job.check(&ssh, &args.into()).await?;
+    if let Some(exit) = args.decide(&outline)? {
+        return Ok(exit);
+    }
+    submit(
+        client,
+        goal,
+        &preview,
+        args,
+        Attendant::Runner(&mut job, &ssh),
+    )
+    .await
+}
+
+/// `None` if the goal is reached already: a script that is run again must not fail.
+fn unless_reached<T>(preview: Result<T, CtlError>) -> Result<Option<T>, CtlError> {
+    match &preview {
+        Err(error @ CtlError::Problem(problem)) if is_nothing_to_do(error) => {
+            output::print_error(format!("quorate: {}", problem.title));
+            Ok(None)
+        }
+        _ => preview.map(Some),
+    }
+}
+
+/// Whether a preview was refused because its goal is reached already.
+pub fn is_nothing_to_do(error: &CtlError) -> bool {
+    matches!(error, CtlError::Problem(problem) if problem.checks.iter().any(|check| check.code == ReasonCode::NothingToDo))
 }
 
 async fn preview(
@@ -203,13 +298,12 @@ async fn preview(
 }
 
 /// Starts exactly the steps of the preview.
-async fn submit(
+async fn start(
     client: &ApiClient,
     goal: SubmitPlanRequest,
     preview: &PlanResponse,
     args: &ChangeArgs,
-    exec: Option<&str>,
-) -> Result<Exit, CtlError> {
+) -> Result<Received<PlanResponse>, CtlError> {
     let endpoint = SubmitPlan {
         name: preview.cluster.to_string(),
     };
@@ -220,13 +314,22 @@ async fn submit(
         ticket: args.ticket.clone(),
         ..goal
     };
-    let plan = args
-        .submit(client, &endpoint, &body)
+    args.submit(client, &endpoint, &body)
         .await
-        .map_err(|error| error.or_unknown("plans"))?;
+        .map_err(|error| error.or_unknown("plans"))
+}
+
+async fn submit(
+    client: &ApiClient,
+    goal: SubmitPlanRequest,
+    preview: &PlanResponse,
+    args: &ChangeArgs,
+    attendant: Attendant<'_>,
+) -> Result<Exit, CtlError> {
+    let plan = start(client, goal, preview, args).await?;
     let id = &plan.id;
-    if args.wait || exec.is_some() {
-        return progress::follow(args.limit.waiter(client), id, exec, &args.read).await;
+    if args.wait || !matches!(attendant, Attendant::Person) {
+        return progress::follow(args.limit.waiter(client), id, attendant, &args.read).await;
     }
     args.read.print(&plan, print_state);
     if plan.state == PlanState::AwaitingApproval {
@@ -272,11 +375,18 @@ pub enum PlanSubcommand {
         #[command(flatten)]
         decision: PlanDecisionArgs,
         /// Shell command that restarts one member, as for `restart`; implies --wait
-        #[arg(long, value_name = "COMMAND", requires = "expect")]
+        #[arg(long, value_name = "COMMAND", requires = "expect", conflicts_with_all = ["run", "before", "gone"])]
         exec: Option<String>,
+        /// Shell command that runs on each host before its restart, as root
+        #[arg(long, value_name = "COMMAND", requires = "run")]
+        before: Option<String>,
         /// What the command does; it must be what the plan expects
-        #[arg(long, value_parser = expect_parser(), requires = "exec")]
+        #[arg(long, value_parser = expect_parser(), requires = "exec", conflicts_with = "run")]
         expect: Option<Expect>,
+        #[command(flatten)]
+        run: RunArgs,
+        #[command(flatten)]
+        recovery: RecoveryRunArgs,
     },
     /// End a plan, or dismiss a proposed one; completed steps are not undone
     Cancel(PlanDecisionArgs),
@@ -313,7 +423,7 @@ pub struct PlanDecisionArgs {
     /// Show the plan, and change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Do not ask before a proposed plan starts; nothing else asks for confirmation
+    /// Do not ask before a proposed plan starts, or before --run, which then needs --digest
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -338,8 +448,26 @@ impl PlanSubcommand {
                 wait: true,
                 limit,
                 read,
-            } => progress::follow(limit.waiter(client), &id, None, &read).await,
+            } => progress::follow(limit.waiter(client), &id, Attendant::Person, &read).await,
             Self::Show { id, read, .. } => show(client, &id, &read).await,
+            Self::Resume {
+                decision,
+                before,
+                run,
+                recovery,
+                ..
+            } if run.run => {
+                decision
+                    .run(
+                        client,
+                        &RunArgs {
+                            before,
+                            recovery,
+                            ..run
+                        },
+                    )
+                    .await
+            }
             Self::Pause(decision)
             | Self::Resume { decision, .. }
             | Self::Cancel(decision)
@@ -393,14 +521,60 @@ impl PlanDecisionArgs {
                 .send(client, |id| ResumePlan { id }, &self.request())
                 .await?;
         }
-        if exec.is_some() {
-            return progress::follow(self.limit.waiter(client), &self.id, exec, &self.read).await;
+        if let Some(command) = exec {
+            return progress::follow(
+                self.limit.waiter(client),
+                &self.id,
+                Attendant::Exec(command),
+                &self.read,
+            )
+            .await;
         }
         let exit = match plan.state {
             PlanState::AwaitingApproval => Exit::WaitsForApproval,
             _ => Exit::Done,
         };
         self.follow_or_print(client, &plan, exit).await
+    }
+
+    /// `resume --run`. The command line has no goal, so the user reads the tasks, or names their digest.
+    async fn run(&self, client: &ApiClient, args: &RunArgs) -> Result<Exit, CtlError> {
+        if self.yes && self.digest.is_none() && !self.dry_run {
+            let text = format!(
+                "with --run, --yes needs --digest. To read the tasks and their digest, run: quorate ctl plan resume {} --run --dry-run",
+                self.id
+            );
+            return Err(CtlError::Ended(Exit::Usage, text));
+        }
+        let plan = self.get_with_digest(client).await?;
+        if !self.read.json || self.dry_run {
+            self.read.print(&plan, display::print_steps);
+        }
+        let ssh = Ssh::from_environment();
+        let mut job = Job::admit_existing(client, &plan, args).await?;
+        output::print_error(format!("Digest: {}", plan.digest));
+        let consent = Consent {
+            yes: self.yes,
+            dry_run: self.dry_run,
+            json: self.read.json,
+        };
+        job.check(&ssh, &consent).await?;
+        if self.dry_run {
+            return Ok(change::unchanged());
+        }
+        if !self.yes && !confirmed()? {
+            output::print_error("quorate: nothing was changed");
+            return Ok(Exit::Failed);
+        }
+        if matches!(plan.state, PlanState::Paused | PlanState::Proposed) {
+            let body = DecisionRequest {
+                digest: Some(plan.digest.clone()),
+                ..self.request()
+            };
+            self.send(client, |id| ResumePlan { id }, &body).await?;
+        }
+        let runner = Attendant::Runner(&mut job, &ssh);
+        progress::follow(self.limit.waiter(client), &self.id, runner, &self.read).await
     }
 
     async fn confirm(&self, client: &ApiClient, step: Option<usize>) -> Result<Exit, CtlError> {
@@ -498,7 +672,13 @@ impl PlanDecisionArgs {
         exit: Exit,
     ) -> Result<Exit, CtlError> {
         if self.wait {
-            return progress::follow(self.limit.waiter(client), &self.id, None, &self.read).await;
+            return progress::follow(
+                self.limit.waiter(client),
+                &self.id,
+                Attendant::Person,
+                &self.read,
+            )
+            .await;
         }
         self.read.print(plan, print_state);
         Ok(exit)

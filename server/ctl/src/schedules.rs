@@ -136,9 +136,10 @@ impl RunScheduleArgs {
                 Some(id) if self.wait => {
                     let ended = change::wait_until_settled(&mut waiter, id, &self.read).await?;
                     state = Some(ended.state);
-                    exit = change::exit_of(ended.state)
-                        .filter(|exit| *exit != Exit::Done)
-                        .unwrap_or(exit);
+                    match change::exit_of_settled(&mut waiter, &ended).await {
+                        Exit::Done => {}
+                        other => exit = other,
+                    }
                 }
                 Some(_) => {}
                 None => exit = Exit::Failed,

@@ -1,5 +1,7 @@
 //! `quorate ctl snapshots` and `release-snapshots`.
 
+pub mod content;
+
 use clap::Args;
 use quorate_api::{
     ByClusterQuery, ReleaseSnapshotsRequest, SnapshotResponse,

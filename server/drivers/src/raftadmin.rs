@@ -87,6 +87,7 @@ impl Raftadmin {
                 address_rule: AddressRule::new(connection.api_address_pattern, sources),
                 seeds,
                 remembered,
+                saved: BTreeMap::new(),
                 membership: None,
                 former: BTreeMap::new(),
                 former_voters: Vec::new(),
@@ -102,7 +103,6 @@ impl Raftadmin {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The API address of a member follows from its Raft address, so saved ones are not needed.
     fn update_from(&self, context: &PollContext) {
         let mut state = self.state();
         if let Some(seeds) = context
@@ -115,6 +115,10 @@ impl Raftadmin {
         }
         if let Some(fallback) = &context.fallback {
             state.set_fallback_addresses(fallback);
+            // Discovered seeds follow the members by themselves.
+            if context.seeds.is_none() && !state.seeds.is_empty() {
+                state.saved = context.addresses.by_member();
+            }
         }
         state.former_voters = former_urls(&context.lineage);
     }

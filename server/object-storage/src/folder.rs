@@ -226,6 +226,12 @@ async fn blocking<T: Send + 'static>(
             path: name,
             source: error.into(),
         },
+        io::ErrorKind::ReadOnlyFilesystem => Error::Generic {
+            store: STORE,
+            source:
+                "its folder is read-only for Quorate (under systemd, it must be in ReadWritePaths)"
+                    .into(),
+        },
         kind => Error::Generic {
             store: STORE,
             source: io::Error::new(kind, format!("{name}: {error}")).into(),

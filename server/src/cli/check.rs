@@ -3,6 +3,8 @@
 
 mod database;
 mod line;
+mod paths;
+mod service;
 
 use std::path::PathBuf;
 
@@ -13,12 +15,15 @@ use quorate_control::{
     ClusterDiagnosis, ControlError, StorageSettings, diagnose, unreadable_work, unusual_join_rules,
 };
 use quorate_ctl::{Exit, output};
+use serde::Deserialize;
 use serde_json::json;
+use service::{InstalledService, UNIT};
 
 use super::{INSTALLED_CONFIGURATION, errors, privileges, serve};
 use crate::{
-    configuration::{Configuration, ConfiguredCluster},
+    configuration::{Configuration, ConfiguredCluster, configuration_files},
     console::{copies, notifications},
+    http::listening::tls::ReloadingCertificates,
 };
 
 #[derive(Debug, Args)]
@@ -29,19 +34,98 @@ pub struct CheckArgs {
     /// Print the results as JSON
     #[arg(long)]
     json: bool,
+    /// This process already has the settings of the service
+    #[arg(long, hide = true)]
+    in_unit: bool,
+}
+
+/// What `--json` prints.
+#[derive(Deserialize)]
+struct Report {
+    results: Vec<CheckLine>,
 }
 
 impl CheckArgs {
     pub fn run(self) -> Exit {
-        let configuration = match Configuration::read(&self.config) {
+        let mut obstacle = None;
+        if !self.in_unit
+            && let Some(service) = InstalledService::using(&self.config)
+        {
+            obstacle = service.obstacle();
+            if obstacle.is_none() {
+                return self
+                    .run_as(&service)
+                    .unwrap_or_else(|error| errors::failed(&error));
+            }
+        }
+        let configuration = Configuration::read(&self.config);
+        if self.in_unit
+            && let Some(lines) = self.unreadable_files(configuration.as_ref().ok())
+        {
+            return self.print(&lines);
+        }
+        let configuration = match configuration {
             Ok(configuration) => configuration,
             Err(error) => return errors::misconfigured(&error),
         };
         // Root could read tokens and keys that the service cannot read.
         let data_dir = configuration.data_dir.clone();
         privileges::run_as_owner(&data_dir, privileges::Root::Kept, async {
-            Ok(self.print(&check(&configuration).await?))
+            let mut lines = vec![self.user_line(obstacle)];
+            lines.extend(check(&configuration, self.in_unit).await?);
+            Ok(self.print(&lines))
         })
+    }
+
+    fn run_as(&self, service: &InstalledService) -> anyhow::Result<Exit> {
+        let ended = service.run_check()?;
+        if let Ok(report) = serde_json::from_slice::<Report>(&ended.stdout) {
+            return Ok(self.print(&report.results));
+        }
+        output::print_error_lines(String::from_utf8_lossy(&ended.stderr).trim_end());
+        anyhow::ensure!(
+            ended.status.code() == Some(Exit::Usage.code().into()),
+            "cannot start with the settings of {UNIT}. `systemctl cat {UNIT}` shows them"
+        );
+        Ok(Exit::Usage)
+    }
+
+    /// Says as whom the check runs.
+    fn user_line(&self, obstacle: Option<&str>) -> CheckLine {
+        let (mark, how) = match obstacle {
+            Some(_) => (
+                CheckMark::Warning,
+                format!(", without the sandbox and the environment of {UNIT}"),
+            ),
+            None if self.in_unit => (
+                CheckMark::Ok,
+                format!(", with the sandbox and the environment of {UNIT}"),
+            ),
+            None => (CheckMark::Ok, String::new()),
+        };
+        let text = format!("Checked as the user {}{how}.", paths::user());
+        CheckLine::new(mark, "service", text).with_hint(obstacle)
+    }
+
+    /// All results, if the service cannot read a file. The other tests would stop at the first one.
+    fn unreadable_files(&self, configuration: Option<&Configuration>) -> Option<Vec<CheckLine>> {
+        let own = configuration_files(&self.config).into_iter();
+        let own = own.map(|file| ("configuration".to_owned(), file));
+        let files = own.chain(
+            configuration
+                .into_iter()
+                .flat_map(Configuration::named_files),
+        );
+        let mut lines: Vec<_> = files
+            .filter_map(|(key, file)| paths::unreadable(&key, &file))
+            .collect();
+        if lines.is_empty() {
+            return None;
+        }
+        lines.insert(0, self.user_line(None));
+        let text = "Folders and connections are not tested yet. Fix the files, and check again.";
+        lines.push(CheckLine::new(CheckMark::Warning, "service", text));
+        Some(lines)
     }
 
     fn print(&self, lines: &[CheckLine]) -> Exit {
@@ -63,12 +147,21 @@ impl CheckArgs {
     }
 }
 
-async fn check(configuration: &Configuration) -> anyhow::Result<Vec<CheckLine>> {
+async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Result<Vec<CheckLine>> {
     let identity = serve::identity(configuration)?;
     let receivers = notifications::receivers(&configuration.notify)?;
     let setups = serve::setups(configuration)?;
     let diagnoses = diagnose(&setups, &configuration.data_dir).await;
     let mut lines = database::lines(configuration).await;
+    if let Some(Err(why)) = configuration
+        .certificates
+        .as_ref()
+        .map(ReloadingCertificates::read)
+    {
+        let line = CheckLine::new(CheckMark::Failure, "server.tls", why);
+        lines.push(line.with_hint(Some("Until this is fixed, Quorate does not start.")));
+    }
+    lines.extend(paths::unwritable_paths(configuration, is_in_unit));
     if let Some(oidc) = identity.oidc() {
         let issuer = oidc.issuer().to_string();
         let result = oidc.diagnose().await;
@@ -84,7 +177,8 @@ async fn check(configuration: &Configuration) -> anyhow::Result<Vec<CheckLine>> 
         let result = receiver.diagnose().await;
         lines.push(CheckLine::of_connection("notify", receiver.name(), result));
     }
-    lines.extend(join_all(configuration.storage.iter().map(check_storage)).await);
+    let storages = configuration.storage.iter();
+    lines.extend(join_all(storages.map(|storage| check_storage(storage, is_in_unit))).await);
     for (name, why) in
         copies::blind_to_restore(&configuration.copies, &configuration.data_dir).await
     {
@@ -111,7 +205,13 @@ async fn check(configuration: &Configuration) -> anyhow::Result<Vec<CheckLine>> 
     Ok(lines)
 }
 
-async fn check_storage(settings: &StorageSettings) -> CheckLine {
+async fn check_storage(settings: &StorageSettings, is_in_unit: bool) -> CheckLine {
+    if settings.url.scheme() == "file"
+        && let Ok(folder) = settings.url.to_file_path()
+        && let Some(line) = paths::unwritable("storage", &folder, is_in_unit)
+    {
+        return line;
+    }
     let result = match settings.connect() {
         Ok(storage) => storage.check().await,
         Err(error) => Err(error),
@@ -151,6 +251,13 @@ pub fn cluster_lines(cluster: &ConfiguredCluster, diagnosis: &ClusterDiagnosis) 
         };
         let line = CheckLine::new(mark, &name, &test.text).with_code(&test.code);
         lines.push(line.with_hint(test.hint.as_deref()));
+    }
+    for test in &diagnosis.unused_seeds {
+        let text = format!("{} No member has this address.", test.text);
+        let line = CheckLine::new(CheckMark::Warning, &name, text).with_code("seed-not-member");
+        lines.push(line.with_hint(Some(
+            "Quorate uses the members that it has saved. When you next edit `seeds`, name present members.",
+        )));
     }
     let issues = diagnosis.issues.iter();
     lines.extend(issues.map(|issue| CheckLine::of_issue(&name, issue)));

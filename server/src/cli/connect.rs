@@ -234,6 +234,7 @@ impl ConnectArgs {
         block: Block<'_>,
         installation: Option<&Installation>,
     ) -> Result<(), ConnectFailure> {
+        let suggests_systemd = block.suggests_systemd();
         let mut connected = Connected {
             toml: block.to_toml(),
             name: block.name,
@@ -252,6 +253,11 @@ impl ConnectArgs {
             };
             closing.push(format!(
                 "Before you add or replace members, {step}, and reload the configuration."
+            ));
+        }
+        if suggests_systemd {
+            closing.push(format!(
+                "If the members are systemd services, remove both # of [clusters.hosts], reload, and run `quorate ctl inspect {name}`."
             ));
         }
         match installation.filter(|_| self.write) {

@@ -273,7 +273,7 @@ impl ClusterSection {
             tls_server_name: self.tls_server_name.clone(),
             config_file: None,
             policy,
-            hosts: std::mem::take(&mut self.hosts).commands(kind?, path, errors),
+            hosts: std::mem::take(&mut self.hosts).validate(kind?, path, errors),
         };
         let defragment = std::mem::take(&mut self.defragment);
         Some(ConfiguredCluster {

@@ -23,8 +23,32 @@ fn unreadable(path: &Path, error: &io::Error) -> ConfigurationError {
     ConfigurationError::one(format!("cannot read {}: {error}", path.display()))
 }
 
-/// The path and the text of each addition, by name. Hidden files are those of editors, or incomplete.
-pub fn read_additions(file: &Path) -> Result<Vec<(String, String)>, ConfigurationError> {
+/// `file` and its additions, or their folder if that cannot be listed.
+#[must_use]
+pub fn configuration_files(file: &Path) -> Vec<PathBuf> {
+    let additions = additions(file).unwrap_or_else(|_| vec![additions_dir(file)]);
+    [vec![file.to_owned()], additions].concat()
+}
+
+/// The keys `*_file` at or below `key`, with their values.
+pub fn named_in(key: &str, value: &Value) -> Vec<(String, PathBuf)> {
+    match value {
+        Value::String(path) if key.ends_with("_file") => vec![(key.to_owned(), path.into())],
+        Value::Table(table) => table
+            .iter()
+            .flat_map(|(name, value)| named_in(&format!("{key}.{name}"), value))
+            .collect(),
+        Value::Array(blocks) => blocks
+            .iter()
+            .enumerate()
+            .flat_map(|(index, block)| named_in(&format!("{key}[{index}]"), block))
+            .collect(),
+        _ => Vec::new(),
+    }
+}
+
+/// The additions, by name. Hidden files are those of editors, or incomplete.
+fn additions(file: &Path) -> Result<Vec<PathBuf>, ConfigurationError> {
     let folder = additions_dir(file);
     let listed = std::fs::read_dir(&folder)
         .and_then(|entries| entries.map(|entry| Ok(entry?.file_name())).collect());
@@ -38,8 +62,13 @@ pub fn read_additions(file: &Path) -> Result<Vec<(String, String)>, Configuratio
         name.ends_with(".toml") && !name.starts_with('.')
     });
     names.sort();
-    let paths = names.iter().map(|name| folder.join(name));
-    paths
+    Ok(names.iter().map(|name| folder.join(name)).collect())
+}
+
+/// The path and the text of each addition.
+pub fn read_additions(file: &Path) -> Result<Vec<(String, String)>, ConfigurationError> {
+    additions(file)?
+        .into_iter()
         .map(|path| Ok((path.display().to_string(), read(&path)?)))
         .collect()
 }

@@ -1,9 +1,12 @@
-//! `[clusters.hosts]`: the shell commands that plans print for the machines of the members.
+//! `[clusters.hosts]`: how the members are stopped and started.
 //! `[[hosts]]`: the names of one machine.
 
 use std::collections::BTreeMap;
 
-use quorate_model::{HostAliases, HostCommands, Kind, is_control_or_bidi, normalize_host};
+use quorate_model::{
+    ClusterHosts, CommandTemplates, Deployment, HostAliases, Kind, is_control_or_bidi,
+    is_unit_name, normalize_host,
+};
 use serde::Deserialize;
 
 use super::{KeyErrors, errors::ALSO_IN};
@@ -19,6 +22,7 @@ const KUBEADM_START: &str = "mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manife
 #[serde(default, deny_unknown_fields)]
 pub struct HostsSection {
     deployment: Option<String>,
+    unit: Option<String>,
     data_dir: Option<String>,
     stop: Option<String>,
     start: Option<String>,
@@ -29,29 +33,55 @@ pub struct HostsSection {
 
 impl HostsSection {
     /// `path` is the key of the cluster.
-    pub fn commands(self, kind: Kind, path: &str, errors: &mut KeyErrors) -> HostCommands {
-        let preset = preset(self.deployment.as_deref(), kind).unwrap_or_else(|message| {
-            errors.add(format_args!("{path}.hosts.deployment"), message);
-            HostCommands::default()
+    pub fn validate(self, kind: Kind, path: &str, errors: &mut KeyErrors) -> ClusterHosts {
+        let mut refuse =
+            |key: &str, message: &str| errors.add(format_args!("{path}.hosts.{key}"), message);
+        let mut hosts = preset(self.deployment.as_deref(), kind).unwrap_or_else(|message| {
+            refuse("deployment", &message);
+            ClusterHosts::default()
         });
-        let mut checked = |key: &str, text: Option<String>, placeholders: &[&str]| {
-            if let Some(message) = text
-                .as_deref()
-                .and_then(|template| template_error(template, placeholders))
-            {
-                errors.add(format_args!("{path}.hosts.{key}"), message);
+        let is_systemd = matches!(hosts.deployment, Deployment::Systemd { .. });
+        for (key, text, placeholders) in [
+            ("data_dir", &self.data_dir, MEMBER_PLACEHOLDERS),
+            ("stop", &self.stop, MEMBER_PLACEHOLDERS),
+            ("start", &self.start, MEMBER_PLACEHOLDERS),
+            ("join", &self.join, &["name", "host", "options"]),
+            ("recover", &self.recover, MEMBER_PLACEHOLDERS),
+            ("namespace", &self.namespace, &[]),
+        ] {
+            let Some(text) = text else { continue };
+            if is_systemd {
+                refuse(key, "not used with deployment = \"systemd\"; remove it");
+            } else if let Some(message) = template_error(text, placeholders) {
+                refuse(key, &message);
             }
-            text
-        };
-        HostCommands {
-            data_dir: checked("data_dir", self.data_dir, MEMBER_PLACEHOLDERS).or(preset.data_dir),
-            stop: checked("stop", self.stop, MEMBER_PLACEHOLDERS).or(preset.stop),
-            start: checked("start", self.start, MEMBER_PLACEHOLDERS).or(preset.start),
-            join: checked("join", self.join, &["name", "host", "options"]),
-            recover: checked("recover", self.recover, MEMBER_PLACEHOLDERS),
-            namespace: checked("namespace", self.namespace, &[]).or(preset.namespace),
-            aliases: HostAliases::default(),
         }
+        match &self.unit {
+            Some(_) if !is_systemd => refuse("unit", "needs deployment = \"systemd\""),
+            Some(unit) if !is_unit_name(unit) => refuse(
+                "unit",
+                "expected the name of a service: letters, digits and -_.@",
+            ),
+            _ => {}
+        }
+        hosts.deployment = match hosts.deployment {
+            Deployment::Systemd { unit } => Deployment::Systemd {
+                unit: self
+                    .unit
+                    .unwrap_or(unit)
+                    .trim_end_matches(".service")
+                    .to_owned(),
+            },
+            Deployment::Custom(preset) => Deployment::Custom(CommandTemplates {
+                data_dir: self.data_dir.or(preset.data_dir),
+                stop: self.stop.or(preset.stop),
+                start: self.start.or(preset.start),
+                join: self.join,
+                recover: self.recover,
+            }),
+        };
+        hosts.namespace = self.namespace.or(hosts.namespace);
+        hosts
     }
 }
 
@@ -95,25 +125,39 @@ pub fn aliases(sections: Vec<MachineSection>, errors: &mut KeyErrors) -> HostAli
     HostAliases::new(hosts)
 }
 
-fn preset(deployment: Option<&str>, kind: Kind) -> Result<HostCommands, String> {
+fn preset(deployment: Option<&str>, kind: Kind) -> Result<ClusterHosts, String> {
     match deployment {
-        None | Some("custom") => Ok(HostCommands::default()),
-        Some("kubeadm") if kind.is_part_of_kubeadm() => Ok(HostCommands {
-            data_dir: Some("/var/lib/etcd".to_owned()),
-            stop: Some(KUBEADM_STOP.to_owned()),
-            start: Some(KUBEADM_START.to_owned()),
-            // The options belong into the manifest, and `kubeadm join` would add the member again.
-            join: None,
-            recover: None,
+        None | Some("custom") => Ok(ClusterHosts::default()),
+        Some("systemd") => match kind.packaged_unit() {
+            Some(unit) => Ok(ClusterHosts {
+                deployment: Deployment::Systemd {
+                    unit: unit.to_owned(),
+                },
+                ..ClusterHosts::default()
+            }),
+            None => Err(format!(
+                "Quorate cannot inspect a service of the kind {}; set stop and start instead",
+                kind.as_str()
+            )),
+        },
+        Some("kubeadm") if kind.is_part_of_kubeadm() => Ok(ClusterHosts {
+            deployment: Deployment::Custom(CommandTemplates {
+                data_dir: Some("/var/lib/etcd".to_owned()),
+                stop: Some(KUBEADM_STOP.to_owned()),
+                start: Some(KUBEADM_START.to_owned()),
+                // The options belong into the manifest, and `kubeadm join` would add the member again.
+                join: None,
+                recover: None,
+            }),
             namespace: Some("kube-system".to_owned()),
-            aliases: HostAliases::default(),
+            ..ClusterHosts::default()
         }),
         Some("kubeadm") => Err(format!(
             "kubeadm does not run {}; set stop and start instead",
             kind.as_str()
         )),
         Some(other) => Err(format!(
-            "expected \"custom\" or \"kubeadm\"; found \"{other}\""
+            "expected \"systemd\", \"kubeadm\" or \"custom\"; found \"{other}\""
         )),
     }
 }

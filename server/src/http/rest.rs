@@ -5,6 +5,7 @@ pub mod bearer;
 mod call;
 mod changes;
 mod clusters;
+mod deployments;
 mod events;
 mod eviction;
 mod maintenance;
@@ -50,6 +51,8 @@ fn authenticated_routes() -> Vec<Route> {
         route(changes::cancel),
         route(clusters::list),
         route(clusters::get),
+        route(deployments::get),
+        route(deployments::save),
         route(clusters::list_groups),
         route(clusters::get_group),
         route(clusters::list_issues),
@@ -70,6 +73,7 @@ fn authenticated_routes() -> Vec<Route> {
         route(plans::cancel),
         route(plans::confirm),
         route(plans::claim),
+        route(plans::report),
         route(plans::approve),
         route(plans::deny),
         route(plans::recovery_options),

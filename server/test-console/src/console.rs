@@ -10,7 +10,7 @@ use quorate::{
     console::{Application, ConsoleSettings},
 };
 use quorate_control::{ClusterSetup, Control, PollIntervals};
-use quorate_model::{AccessRole, ClusterName, Grant, HostCommands, Kind, Registration, Thresholds};
+use quorate_model::{AccessRole, ClusterHosts, ClusterName, Grant, Kind, Registration, Thresholds};
 use quorate_simulated::SimulatedCluster;
 use quorate_test_base::wait;
 use reqwest::{Client, ClientBuilder, Method, RequestBuilder, Response, redirect};
@@ -71,7 +71,7 @@ impl Running {
                 tls_server_name: None,
                 config_file: None,
                 policy: None,
-                hosts: HostCommands::default(),
+                hosts: ClusterHosts::default(),
             },
             driver: cluster.driver(),
             polling: PollIntervals::default(),

@@ -360,6 +360,49 @@ mod needs_root {
     }
 
     #[test]
+    fn check_finds_unreadable_key_and_unwritable_folder() {
+        assert_root();
+        let folder = tempfile::tempdir().unwrap();
+        let [data, key, storage, file] =
+            ["data", "key", "it's", "toml"].map(|name| folder.path().join(name));
+        fs::set_permissions(folder.path(), Permissions::from_mode(0o755)).unwrap();
+        fs::create_dir(&storage).unwrap();
+        fs::create_dir(&data).unwrap();
+        chown(&data, Some(OWNER), Some(OWNER)).unwrap();
+        fs::write(&key, "").unwrap();
+        fs::set_permissions(&key, Permissions::from_mode(0o600)).unwrap();
+        let text = format!(
+            "[server]\ndata_dir = {data:?}\n[server.tls]\ncert_file = \"/dev/null\"\nkey_file = {key:?}\n\
+             [[storage]]\nname = \"local\"\nurl = \"file://{}\"\n",
+            storage.display()
+        );
+        fs::write(&file, text).unwrap();
+        let check = || {
+            stdout(&quorate(
+                &["check", "--config", file.to_str().unwrap()],
+                &[],
+            ))
+        };
+        let printed = check();
+        for expected in [
+            "Checked as the user 4242.",
+            "FAIL  server.tls  key_file: cannot read",
+            "FAIL  storage  Cannot write",
+        ] {
+            assert!(printed.contains(expected), "{printed}");
+        }
+        let advice = printed
+            .lines()
+            .find(|line| line.contains("sudo chown"))
+            .unwrap();
+        Command::new("sh")
+            .args(["-c", &advice.replace("sudo ", "")])
+            .status()
+            .unwrap();
+        assert!(check().contains("ok    storage"));
+    }
+
+    #[test]
     fn check_says_how_to_make_a_token_readable() {
         assert_root();
         let folder = tempfile::tempdir().unwrap();

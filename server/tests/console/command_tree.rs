@@ -10,13 +10,15 @@ use clap::CommandFactory as _;
 use quorate::cli::Cli;
 
 /// The commands of `ctl` that only read. All others change something.
-const CTL_READS: [&str; 15] = [
+const CTL_READS: [&str; 17] = [
     "activity",
     "audit",
     "changes",
     "clusters",
+    "download-snapshot",
     "groups",
     "hosts",
+    "inspect",
     "maintenance list",
     "plan show",
     "plans",

@@ -23,7 +23,15 @@ impl Ctl {
 
     /// `line` may begin with `quorate ctl`, as printed commands do.
     pub fn spawn(&self, line: &str) -> Child {
-        let line = format!("exec \"$0\" ctl {}", line.trim_start_matches("quorate ctl"));
+        self.spawn_with("", line)
+    }
+
+    /// `variables` are assignments such as `NO_COLOR=1`.
+    pub fn spawn_with(&self, variables: &str, line: &str) -> Child {
+        let line = format!(
+            "exec env {variables} \"$0\" ctl {}",
+            line.trim_start_matches("quorate ctl")
+        );
         let mut command = Command::new("sh");
         command.args(["-c", &line, env!("CARGO_BIN_EXE_quorate")]);
         self.start(command.stdin(Stdio::null()))

@@ -194,12 +194,14 @@ pub async fn of(
             "goal": "replace", "member": "n3", "with": ["10.0.0.9:7000"], "revision": "stale",
             "reason": "test",
         })),
+        ("POST", "/api/v1/plans/{id}/report") => Some(json!({ "step": 2, "result": "failed" })),
         ("POST", route) if route.starts_with("/api/v1/plans/") => Some(json!({ "reason": "test" })),
         ("POST", "/api/v1/maintenance") => {
             end_all_maintenance(console).await;
             Some(json!({ "cluster": CLUSTER, "members": ["n4"], "reason": "an example" }))
         }
         ("POST", "/api/v1/kubernetes/eviction") => Some(crate::eviction::review("web-0")),
+        ("POST", "/api/v1/clusters/{name}/installations") => Some(json!({ "installations": [] })),
         ("POST", "/api/v1/clusters/{name}/snapshots/release") => {
             Some(json!({ "history": "none", "reason": "a test" }))
         }

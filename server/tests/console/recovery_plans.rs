@@ -17,7 +17,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 
 use crate::{
-    ctl::{Ctl, exits_with},
+    ctl::{Ctl, exits_with, printed_command},
     recovery::{Browser, PASSWORD},
     step_up::{location, rules},
 };
@@ -451,4 +451,40 @@ mod full {
         assert!(printed.contains(&fetch), "{printed}");
         assert!(!fs::exists(lost).unwrap());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn client_decrypts_a_snapshot_from_the_storage() {
+    let server = Server::start().await;
+    let admin = &server.admin;
+    let id = server.take_snapshot().await;
+    let control = &server.console.control;
+    let operator = control.access.command_line_operator();
+    let (local, _) = control.snapshots.file(&operator, &id, None).await.unwrap();
+    fs::remove_file(local).unwrap();
+    let key = format!("--identity {}", server.path("identity"));
+    let download = format!("download-snapshot {id} {} {key}", server.path("copy"));
+    admin.expect(1, &download).await;
+
+    let recover = format!("recover sim --from-snapshot {id} --reason x --yes --run");
+    assert!(
+        admin
+            .expect(2, &recover)
+            .await
+            .contains("AGE_IDENTITY_FILE")
+    );
+    assert_eq!(server.newest_plan().await, Value::Null);
+    new_identity(&server.folder.path().join("wrong"));
+    let wrong = format!("--identity {}", server.path("wrong"));
+    let printed = admin.expect(1, &format!("{recover} {wrong}")).await;
+    assert!(printed.contains("cannot decrypt"), "{printed}");
+    admin.expect(0, &download).await;
+    assert!(fs::read(server.path("copy")).unwrap() == fs::read(server.path("plain")).unwrap());
+
+    let _runner = admin.spawn(&printed_command(&printed, "plan resume").replace(&wrong, &key));
+    wait::until("the upload is done", wait::DEFAULT, async || {
+        let step = &server.newest_plan().await["steps"][1];
+        step["task"]["step"] == "upload" && step["state"] == "done"
+    })
+    .await;
 }

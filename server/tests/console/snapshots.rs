@@ -271,3 +271,21 @@ async fn missing_storage_does_not_hide_snapshots_in_others() {
     assert_eq!(words.join(" "), "- sim - - - - DAMAGED - local first");
     assert!(String::from_utf8_lossy(&output.stderr).contains("missing"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ctl_fails_if_snapshot_is_not_stored() {
+    let folder = tempfile::tempdir().unwrap();
+    let console = scheduled(&folder.path().join("not-mounted")).await;
+    let token = console.token(AccessRole::Operator).await;
+    for line in ["schedule run nightly", "snapshot sim --json"] {
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+        command.arg("ctl").args(line.split(' '));
+        command.args(["--reason", "a test", "--yes", "--wait"]);
+        command.env("QUORATE_URL", &console.address);
+        let output = command.env("QUORATE_TOKEN", &token).output().await.unwrap();
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{line}: {errors}");
+        assert!(errors.contains("not stored in local"), "{line}: {errors}");
+    }
+    console.stop().await;
+}

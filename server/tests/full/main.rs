@@ -11,6 +11,7 @@ mod chart;
 mod connect;
 mod etcd;
 mod hashicorp_raft;
+mod hosts;
 mod login;
 mod maintenance;
 mod moved_voter;

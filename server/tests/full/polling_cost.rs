@@ -7,7 +7,7 @@ use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_demo::supervisor::{Demo, Options};
 use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{
-    AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
+    AccessRole, ClusterHosts, ClusterName, Kind, Registration, Secret, Thresholds,
 };
 use quorate_test_base::wait;
 use quorate_test_console::console::{Events, Running};
@@ -51,7 +51,7 @@ fn setup(connection: ConnectionSettings) -> ClusterSetup {
             tls_server_name: None,
             config_file: None,
             policy: None,
-            hosts: HostCommands::default(),
+            hosts: ClusterHosts::default(),
         },
         driver: connect(connection).unwrap(),
         polling: PollIntervals::default(),

@@ -8,3 +8,5 @@ mod etcd;
 mod follow;
 mod killed;
 mod openbao;
+mod returning;
+mod undo;

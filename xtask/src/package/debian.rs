@@ -73,9 +73,20 @@ const FILES: [(&str, u32, &str); 14] = [
     ),
 ];
 
+/// How the installed files are stored in the package.
+#[derive(Clone, Copy)]
+pub enum Compression {
+    Gzip,
+    None,
+}
+
 /// # Errors
 /// If a file is missing, or gzip fails.
-pub fn package(contents: &Contents, version: &str) -> anyhow::Result<Vec<u8>> {
+pub fn package(
+    contents: &Contents,
+    version: &str,
+    compression: Compression,
+) -> anyhow::Result<Vec<u8>> {
     let mut data = Archive::new(contents.time);
     // Also for tokens and keys. `postinst` gives it to the service's group.
     data.folder("etc/quorate", 0o750, 0)?;
@@ -106,12 +117,16 @@ pub fn package(contents: &Contents, version: &str) -> anyhow::Result<Vec<u8>> {
         let source = contents.source(&format!("packaging/debian/{script}"))?;
         control.file(script, 0o755, &source)?;
     }
+    let (data_name, data) = match compression {
+        Compression::Gzip => ("data.tar.gz", gzip(&data)?),
+        Compression::None => ("data.tar", data),
+    };
     Ok(ar(
         contents.time,
         [
             ("debian-binary", b"2.0\n"),
             ("control.tar.gz", &gzip(&control.finish()?)?),
-            ("data.tar.gz", &gzip(&data)?),
+            (data_name, &data),
         ],
     ))
 }

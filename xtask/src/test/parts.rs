@@ -51,7 +51,7 @@ pub const PARTS: &[Part] = &[
     Part {
         name: "incidents",
         suites: &[Suite::Rust(
-            "binary_id(=quorate::full) - test(/^(api_fuzzing|chart|maintenance)::/)",
+            "binary_id(=quorate::full) - test(/^(api_fuzzing|chart|hosts|maintenance)::/)",
         )],
     },
     Part {
@@ -63,6 +63,10 @@ pub const PARTS: &[Part] = &[
     Part {
         name: "recovery",
         suites: &[Suite::Rust("binary(=real) & test(/^recovery::/)")],
+    },
+    Part {
+        name: "hosts",
+        suites: &[Suite::Rust("binary(=full) & test(/^hosts::/)")],
     },
     Part {
         name: "postgresql",

@@ -25,6 +25,7 @@ mod lineage;
 mod member;
 mod note;
 pub(crate) mod policy;
+mod retired;
 mod snapshot;
 mod warning;
 pub(crate) mod work;

@@ -1,10 +1,11 @@
 //! Sentences and printed commands that differ by backend: one module for each.
 
 use quorate_model::{
-    Action, ClusterView, Kind, Member, MemberId, MemberView, NextStep, RecoveryStep, Registration,
+    Action, ClusterView, Kind, MachineTask, Member, MemberId, MemberView, NextStep, RecoveryStep,
+    Registration,
 };
 
-use super::{RecoveryFacts, Script, StartOptions};
+use super::RecoveryFacts;
 
 mod agent;
 mod etcd;
@@ -13,6 +14,7 @@ mod openziti;
 mod raftadmin;
 
 pub use etcd::is_command;
+pub(crate) use etcd::other_peers;
 
 /// The API of a member, for a printed command.
 #[derive(Clone, Copy, Debug)]
@@ -31,17 +33,6 @@ impl<'a> CommandEndpoint<'a> {
             tls_server_name: registration.tls_server_name.as_deref(),
         }
     }
-}
-
-/// The start of a member that gets its place in the cluster from options.
-#[derive(Clone, Debug)]
-pub struct NewMemberStart {
-    pub name: String,
-    pub options: StartOptions,
-    /// The program with these options, and those that it cannot run without.
-    pub command: String,
-    /// What else the program needs, in full sentences.
-    pub explanation: String,
 }
 
 /// `None` means that the usual text applies, or that the backend has no such command.
@@ -68,7 +59,12 @@ pub trait BackendTexts {
     }
 
     /// How to start a member that was added and has never run.
-    fn start_step(&self, _members: &[&Member], _address: &str) -> Option<NextStep> {
+    fn start_step(
+        &self,
+        _members: &[&Member],
+        _new: &Member,
+        _registration: &Registration,
+    ) -> Option<NextStep> {
         None
     }
 
@@ -77,19 +73,18 @@ pub trait BackendTexts {
         None
     }
 
-    /// How to start a member after it was added at `address`.
-    fn new_member(
+    /// The start of a member at `address`, if it gets its place in the cluster from its settings.
+    fn join_task(
         &self,
         _view: &ClusterView,
         _address: &str,
         _name: Option<&str>,
-        _data_dir: Option<&str>,
-    ) -> Option<NewMemberStart> {
+    ) -> Option<MachineTask> {
         None
     }
 
-    /// Makes a node join the cluster: the one at this API address, or that of the machine.
-    fn join_command(&self, _leader: CommandEndpoint<'_>, _node: Option<&str>) -> Option<String> {
+    /// Makes the node join that the command line reaches by default. Its machine is not known yet.
+    fn join_command(&self, _leader: CommandEndpoint<'_>) -> Option<String> {
         None
     }
 
@@ -146,23 +141,17 @@ pub trait BackendTexts {
         Some(address.split_once("://").map_or(address, |(_, rest)| rest))
     }
 
-    /// The program that rewrites the data on a member's machine.
-    fn recovery_tool(&self, _facts: &RecoveryFacts<'_>) -> Option<&'static str> {
-        None
-    }
-
     fn can_bump_revision(&self, _version: Option<&str>) -> bool {
         false
     }
 
-    /// Adds the lines that rewrite the data of a stopped member, or that load a snapshot into an empty node,
-    /// and that start it. Returns the title and the detail of the step.
-    fn rewrite(&self, _script: &mut Script<'_>) -> (String, String) {
-        (String::new(), String::new())
-    }
-
-    /// What Quorate would do in this step of a recovery, as a command for a person.
-    fn recovery_command(&self, _step: RecoveryStep, _script: &Script<'_>) -> Option<String> {
+    /// What Quorate would do in this step of a recovery, as a command for a person. It may use `"$snapshot"`.
+    fn recovery_command(
+        &self,
+        _step: RecoveryStep,
+        _member: Option<&Member>,
+        _facts: &RecoveryFacts<'_>,
+    ) -> Option<String> {
         None
     }
 
@@ -176,8 +165,14 @@ pub trait BackendTexts {
 pub fn of_backend(kind: Kind) -> &'static dyn BackendTexts {
     match kind {
         Kind::Agent | Kind::Simulated => &agent::Agent,
-        Kind::Openbao => &openbao::Openbao { program: "bao" },
-        Kind::Vault => &openbao::Openbao { program: "vault" },
+        Kind::Openbao => &openbao::Openbao {
+            kind: Kind::Openbao,
+            program: "bao",
+        },
+        Kind::Vault => &openbao::Openbao {
+            kind: Kind::Vault,
+            program: "vault",
+        },
         Kind::Etcd => &etcd::Etcd,
         Kind::Openziti => &openziti::Openziti,
         Kind::Raftadmin => &raftadmin::Raftadmin,

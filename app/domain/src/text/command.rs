@@ -1,5 +1,6 @@
 //! The command line that makes the same change.
 
+use quorate_deployments::quoted;
 use quorate_model::{Action, ClusterView};
 
 /// Placeholder for the reason, which the command line requires as the dialog does.
@@ -79,17 +80,6 @@ pub fn with_reason(command: &str, reason: &str, ticket: &str) -> String {
         line = format!("{line} --ticket {}", quoted(ticket));
     }
     line
-}
-
-/// Quotes a word for a POSIX shell.
-#[must_use]
-pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@%+=,".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', r"'\''"))
-    }
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use quorate_model::{
     Reservation, Statement, Timestamp, UnreadableKind, UnreadableWork,
 };
 
-use super::{command::quoted, duration, grouped, listed};
+use super::{duration, grouped, listed, quoted};
 
 /// How many groups a sentence names.
 const NAMED_GROUPS: usize = 3;

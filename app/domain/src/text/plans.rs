@@ -1,15 +1,15 @@
 //! Sentences about plans: titles, refusals, what they wait for, and why they stop.
 
 use quorate_model::{
-    Action, ClusterName, ClusterView, Deviation, Expect, Goal, IssueCode, NextStep, OpenPlan, Plan,
-    PlanStep, Statement, StopReason, Task, WaitReason,
+    Action, ClusterName, ClusterView, Deployment, Deviation, Expect, Goal, IssueCode, NextStep,
+    OpenPlan, Plan, PlanStep, Registration, Statement, StopReason, Task, WaitReason,
 };
 
 use super::{command, duration};
 
 mod steps;
 
-pub(crate) use steps::{step_command, step_text, unseal_command};
+pub(crate) use steps::{CONFIRM_CHECK, CONFIRM_SCRIPT, step_text};
 
 pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
     let title = match goal {
@@ -35,6 +35,7 @@ pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
             ..
         } => format!("Upgrade to {version}"),
         Goal::Defragment => "Defragment all voters".to_owned(),
+        Goal::Recover { undo: Some(_), .. } => format!("Undo the recovery of {}", view.name),
         Goal::Recover { .. } => format!("Recover {}", view.name),
         Goal::Reshape { shape } => super::policy_title(shape, view),
     };
@@ -68,6 +69,7 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
         // It is that of the proposal, once that has an ID.
         Goal::Reshape { .. } => return String::new(),
         Goal::Defragment => vec!["defragment", cluster, "--all"],
+        Goal::Recover { undo: Some(id), .. } => vec!["recover", cluster, "--undo", id],
         Goal::Recover {
             from,
             from_snapshot,
@@ -100,8 +102,6 @@ pub(crate) fn plan_command(goal: &Goal, cluster: &ClusterName, group: Option<&st
     command::with_placeholder(&words)
 }
 
-pub(crate) const REBOOT_COMMAND: &str = "sudo reboot";
-
 /// The title and the detail of a restart step that reboots.
 pub(crate) fn reboot_step(host: &str, version: Option<&str>) -> (String, String) {
     let title = match version {
@@ -112,7 +112,12 @@ pub(crate) fn reboot_step(host: &str, version: Option<&str>) -> (String, String)
     (title, detail.to_owned())
 }
 
-pub(crate) fn plan_notes(goal: &Goal, view: &ClusterView, steps: &[PlanStep]) -> Vec<String> {
+pub(crate) fn plan_notes(
+    goal: &Goal,
+    view: &ClusterView,
+    registration: &Registration,
+    steps: &[PlanStep],
+) -> Vec<String> {
     let first = "The plan stops before any step that would lose the majority. Nothing is rolled back: a plan that stops shows how to go on or back.";
     let mut notes = vec![first.to_owned()];
     if matches!(
@@ -126,6 +131,9 @@ pub(crate) fn plan_notes(goal: &Goal, view: &ClusterView, steps: &[PlanStep]) ->
             "Once all members run the new version, the way back is the snapshot of step 1."
                 .to_owned(),
         );
+    }
+    if matches!(registration.hosts.deployment, Deployment::Systemd { .. }) {
+        return notes;
     }
     let removals = steps
         .iter()
@@ -229,7 +237,7 @@ pub(crate) fn named_twice(entry: &str) -> String {
 }
 
 pub(crate) fn no_learner_or_address(entry: &str) -> String {
-    format!("{entry} is neither a member that stays nor an address with a port.")
+    format!("{entry} is neither a member that stays nor a host or an address with a port.")
 }
 
 pub(crate) fn not_a_version(version: &str) -> String {
@@ -278,7 +286,11 @@ pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String
         String::new()
     };
     Some(match reason {
-        WaitReason::Person if step.needs_confirmation && step.attempt > 0 => {
+        WaitReason::Person
+            if step.needs_confirmation
+                && step.attempt > 0
+                && matches!(step.task, Task::Recover { .. }) =>
+        {
             format!(
                 "{name} runs again, and may form a second cluster. {}.",
                 step.text
@@ -419,6 +431,20 @@ pub(crate) fn machine_is_reused(old: &str) -> String {
     format!(
         "This is the machine of {old}. Stop it and move its data aside first. Unless Quorate has seen it stopped, confirm this step afterwards."
     )
+}
+
+pub(crate) fn machine_is_taken(address: &str, member: &str) -> String {
+    format!(
+        "{address} is on the machine of {member}, and its service runs only one member. Choose another machine."
+    )
+}
+
+pub(crate) fn not_listening(address: &str) -> String {
+    format!("{address} accepts no connections yet")
+}
+
+pub(crate) fn leaves_first() -> String {
+    "It leaves first, because the new member needs its machine.".to_owned()
 }
 
 pub(crate) fn member_is_kept() -> String {

@@ -5,7 +5,7 @@ use quorate_model::{
     Purpose, Reshape, Statement, Timestamp,
 };
 
-use super::{alternatives, command::quoted, duration, listed};
+use super::{alternatives, duration, listed, quoted};
 
 fn names(members: &[&MemberId], view: &ClusterView) -> String {
     listed(

@@ -8,11 +8,14 @@ use quorate_model::{
 
 use super::{duration, entries, grouped, listed, plan_command};
 
-mod script;
 mod steps;
+pub(crate) mod undo;
 
-pub use script::{RecoveryFacts, Script};
-pub(crate) use steps::{recovery_notes, recovery_step, snapshot_of_present, snapshot_of_result};
+pub use steps::RecoveryFacts;
+pub(crate) use steps::{
+    fetch_step, machine_step, recovery_notes, recovery_step, snapshot_of_present,
+    snapshot_of_result,
+};
 
 #[must_use]
 pub fn recover_if_gone() -> NextStep {
@@ -22,6 +25,7 @@ pub fn recover_if_gone() -> NextStep {
         plan: Some(Goal::Recover {
             from: None,
             from_snapshot: None,
+            undo: None,
             with: Vec::new(),
         }),
         ..NextStep::guided(text, GuideSection::QuorumIsLost)
@@ -155,6 +159,10 @@ pub(crate) fn not_saved(why: Option<&str>) -> String {
 
 pub(crate) fn still_runs(name: &str) -> String {
     format!("{name} still runs")
+}
+
+pub(crate) fn not_empty_yet(name: &str) -> String {
+    format!("{name} does not run as an empty node yet")
 }
 
 pub(crate) fn still_empty(name: &str) -> String {
@@ -326,11 +334,12 @@ pub(crate) fn mismatch(mismatch: &Mismatch) -> String {
             format!("The leader has other members or addresses than planned: {}. {again}", listed(&members))
         }
         Mismatch::OtherClusterId(name) => format!("{name} has the data of another cluster. {again}"),
-        Mismatch::NotPlannedId(name) => format!("{name} has a former cluster ID, or another one than this plan's token gives, so it does not run with the rebuilt data. Check that data_dir under [clusters.hosts] is the directory that it uses. {again}"),
+        Mismatch::NotPlannedId(name) => format!("{name} has a former cluster ID, or another one than this plan's token gives, so it does not run with the rebuilt data. Check that its script has the data directory that it uses: see data_dir or unit under [clusters.hosts]. {again}"),
         Mismatch::NoRecord(name) => format!("{name} has no record of this recovery and its source. Check that recover under [clusters.hosts] uses the member's data, and passes on all arguments. {again}"),
         Mismatch::FormerMembers => "The cluster has a leader and its former members, and nothing proves that it has the chosen data: they may have returned with their own. Empty no member. Check that the writes that you expect are there.".to_owned(),
         Mismatch::HighRevision(name) => format!("The revision of {name} is too high for the chosen snapshot: it was restored from other data. {again}"),
         Mismatch::LowRevision(name) => format!("The revision of {name} is too low: it was restored from older data, without the higher revision, or not at all. {again}"),
+        Mismatch::NotSwitchedBack(name) => format!("{name} does not run with the data from before the recovery. Keep clients away, check its data directory, and undo the recovery again."),
         Mismatch::OlderData => format!("The leader has older data than the chosen source. {again}"),
     }
 }
@@ -361,7 +370,7 @@ pub(crate) fn back_to_full_size(
         |group| format!("Group {group}"),
     );
     let text = format!(
-        "{subject} has fewer voters than before. Add the others again, with empty data directories. Their addresses must match join_allowed in Quorate's configuration."
+        "{subject} has fewer voters than before. Add the others again, as new members. Their addresses must match join_allowed in Quorate's configuration."
     );
     NextStep {
         plan: Some(goal.clone()),

@@ -79,6 +79,7 @@ pub fn shapes(kind: Kind) -> Vec<Shape> {
 pub struct Case {
     pub cluster: Cluster,
     pub goal: Goal,
+    pub is_systemd: bool,
     /// The members that the goal names, which must be gone afterwards.
     leaving: Vec<usize>,
     voters_after: i64,
@@ -97,6 +98,7 @@ impl Case {
         Self {
             cluster: cluster.clone(),
             goal,
+            is_systemd: false,
             leaving: Vec::new(),
             voters_after: cluster.count(Node::is_voter),
         }
@@ -135,6 +137,7 @@ impl Case {
         let zone = EVACUATED_ZONE.to_owned();
         Self {
             goal: Goal::Evacuate { zone, with },
+            is_systemd: false,
             leaving: leaving.to_vec(),
             voters_after: cluster.count(Node::is_voter) - lost + gained,
             cluster,
@@ -187,7 +190,9 @@ impl Case {
             Goal::Defragment => has_all(|node| !node.votes || node.defragmentations == 1),
             _ => cluster.count(|node| !node.is_member && !node.is_removed) == 0,
         };
+        let may_return = cluster.count(|node| node.is_removed && !node.is_kept_off) > 0;
         is_done
+            && !(self.is_systemd && may_return)
             && cluster.count(Node::is_voter) == self.voters_after
             && self
                 .leaving
@@ -317,5 +322,11 @@ pub fn cases(cluster: &Cluster) -> Vec<Case> {
             .filter_map(|joins| reused_machine(cluster, *joins)),
     );
     cases.extend(named_voters(cluster));
+    if cluster.kind.packaged_unit().is_some() {
+        cases.extend(cases.clone().into_iter().map(|case| Case {
+            is_systemd: true,
+            ..case
+        }));
+    }
     cases
 }

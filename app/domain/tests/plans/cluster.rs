@@ -33,6 +33,8 @@ pub struct Node {
     pub has_new_id: bool,
     pub is_member: bool,
     pub is_removed: bool,
+    /// A script has stopped it for good.
+    pub is_kept_off: bool,
     pub votes: bool,
     pub process: Process,
     /// Its machine is broken: nobody can start it.
@@ -55,6 +57,7 @@ impl Node {
             has_new_id: false,
             is_member: false,
             is_removed: false,
+            is_kept_off: false,
             votes: false,
             process: Process::Stopped,
             is_broken: false,
@@ -239,6 +242,8 @@ impl Cluster {
             Action::AddLearner { address, member } => {
                 let node = self.at(address);
                 self.check_add(node, member.as_ref())?;
+                self.nodes[node].has_new_id |=
+                    self.kind == Kind::Etcd && self.nodes[node].is_removed;
                 self.add(node);
             }
             Action::Promote { member } => {

@@ -10,7 +10,7 @@ use quorate_model::{
 
 use crate::{
     cases::{Case, Shape, named_voters},
-    cluster::{Cluster, NEW_VERSION, Node, Process},
+    cluster::{Cluster, Joins, NEW_VERSION, Node, Process},
     faults::{Delivery, Fault},
     run::Run,
     search::{Counts, Faults, explore},
@@ -326,4 +326,89 @@ fn named_voters_leave_and_stay_with_any_fault() {
         )
         .unwrap();
     }
+}
+
+fn under_systemd(cluster: &Cluster, goal: Goal) -> Case {
+    let mut case = Case::rolling(cluster, goal);
+    case.is_systemd = true;
+    case
+}
+
+#[test]
+fn member_is_replaced_on_its_own_machine() {
+    for (kind, joins) in [
+        (Kind::Etcd, Joins::OnRequest),
+        (Kind::Openbao, Joins::OnRequest),
+        (Kind::Openbao, Joins::WhenUnsealed),
+        (Kind::Openbao, Joins::AtStart),
+        (Kind::Vault, Joins::OnRequest),
+        (Kind::Vault, Joins::AtStart),
+    ] {
+        for (at, process) in [
+            (0, Process::Running),
+            (2, Process::Running),
+            (2, Process::Stopped),
+        ] {
+            let mut cluster = voters(kind, 3);
+            (cluster.nodes[at].joins, cluster.nodes[at].process) = (joins, process);
+            let name = cluster.nodes[at].id().0;
+            let goal = replace(&name, &format!("10.0.0.{}", at + 1));
+            for case in [
+                Case::rolling(&cluster, goal.clone()),
+                under_systemd(&cluster, goal),
+            ] {
+                let run = finish(Run::start(&case).unwrap(), PlanState::Succeeded);
+                let node = &run.cluster.nodes[at];
+                assert!(node.can_acknowledge() && node.starts == 1, "{case:?}");
+                assert_eq!(run.plan.lowest_tolerance, 0);
+                assert_eq!(run.plan.steps[0].task == Task::Check, case.is_systemd);
+                let mut tasks = run
+                    .plan
+                    .steps
+                    .iter()
+                    .filter_map(|step| step.machine_task.as_ref());
+                assert!(tasks.all(|task| task.member.name == name), "{case:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn healthy_member_stays_if_another_one_fails_first() {
+    let case = under_systemd(&voters(Kind::Openbao, 3), replace("n3", "n3"));
+    let mut run = Run::start(&case).unwrap();
+    run.inject(Fault::Dies(1));
+    assert!(finish(run, PlanState::Stopped).cluster.nodes[2].can_acknowledge());
+}
+
+#[test]
+fn bare_host_gets_scheme_and_port_of_the_members() {
+    for kind in [Kind::Etcd, Kind::Openbao] {
+        for (with, expected) in [
+            ("h4.example", Some("https://h4.example:7000")),
+            ("n4=10.0.0.4", Some("https://10.0.0.4:7000")),
+            ("fd00::4", Some("https://[fd00::4]:7000")),
+            ("h4;x", None),
+        ] {
+            for goal in [replace("n3", with), resize(4, &[with], &[])] {
+                let run = Run::start(&Case::rolling(&voters(kind, 3), goal));
+                let mut steps = run.iter().flat_map(|run| &run.plan.steps);
+                assert_eq!(steps.find_map(|step| step.task.added_address()), expected);
+            }
+        }
+    }
+}
+
+#[test]
+fn unit_runs_one_member_whatever_the_port() {
+    let plan = |with| {
+        Run::start(&under_systemd(
+            &voters(Kind::Openbao, 3),
+            replace("n3", with),
+        ))
+    };
+    assert!(plan("https://10.0.0.2:7100").is_err());
+    let steps = plan("https://10.0.0.3:7100").unwrap().plan.steps;
+    assert_eq!(steps[1].task, Task::Remove);
+    assert!(steps.iter().all(|step| step.task != Task::StopNode));
 }

@@ -3,8 +3,8 @@
 
 use quorate_domain::{health, health::ClusterState, recovery, recovery::RecoverySituation, view};
 use quorate_model::{
-    Check, ClusterView, Goal, HostCommands, Kind, Plan, PlanStep, RecoveryStep as Step,
-    RestorableSnapshot, SnapshotOrigin, Task, Timestamp,
+    Check, ClusterView, CommandTemplates, Deployment, Goal, Kind, Plan, PlanStep,
+    RecoveryStep as Step, RestorableSnapshot, SnapshotOrigin, Task, Timestamp,
 };
 
 use crate::{
@@ -20,6 +20,7 @@ mod executor;
 mod outside;
 mod planner;
 mod scripts;
+mod undo;
 
 const KINDS: [Kind; 4] = [Kind::Agent, Kind::Etcd, Kind::Openbao, Kind::Vault];
 const MAJORITY_LOST: [Process; 3] = [Running, Stopped, Stopped];
@@ -67,12 +68,12 @@ impl Scene {
         cluster.term = healthy.term;
         cluster.hold_election();
         let mut state = initial_state(&cluster);
-        state.registration.hosts = HostCommands {
+        *templates(&mut state) = CommandTemplates {
             data_dir: Some("/var/lib/{name}".to_owned()),
             stop: Some("systemctl stop {name}".to_owned()),
             start: Some("systemctl start {name}".to_owned()),
             recover: Some("kv recover --id {name}".to_owned()),
-            ..HostCommands::default()
+            join: None,
         };
         observe(&mut state, &healthy, NOW.minus_ms(60_000));
         observe(&mut state, &cluster, NOW);
@@ -117,6 +118,21 @@ impl Scene {
     }
 }
 
+fn templates(state: &mut ClusterState) -> &mut CommandTemplates {
+    match &mut state.registration.hosts.deployment {
+        Deployment::Custom(templates) => templates,
+        Deployment::Systemd { .. } => panic!("a unit has no templates"),
+    }
+}
+
+fn use_systemd(state: &mut ClusterState) {
+    if let Some(unit) = state.registration.kind.packaged_unit() {
+        state.registration.hosts.deployment = Deployment::Systemd {
+            unit: unit.to_owned(),
+        };
+    }
+}
+
 /// Without a leader, every node lacks another number of entries, in an order that varies.
 fn lag(cluster: &Cluster, node: &Node) -> u64 {
     match cluster.leader {
@@ -154,6 +170,7 @@ fn snapshot(kind: Kind, id: &str, lacks: u64) -> RestorableSnapshot {
         at: NOW.minus_ms(60_000 + lacks * 1_000),
         index: Some(COMMIT_INDEX - lacks),
         sha256: format!("{lacks:064x}"),
+        size_bytes: 4_096,
         origin: SnapshotOrigin {
             kind: Some(kind),
             cluster_id: Some(CLUSTER_ID.to_owned()),
@@ -170,6 +187,7 @@ fn goal(from: Option<&str>, from_snapshot: Option<&str>) -> Goal {
     Goal::Recover {
         from: from.map(str::to_owned),
         from_snapshot: from_snapshot.map(str::to_owned),
+        undo: None,
         with: Vec::new(),
     }
 }

@@ -9,8 +9,8 @@ use quorate_domain::{
     view,
 };
 use quorate_model::{
-    Action, ChangeState, Check, ClusterView, Goal, HostCommands, Kind, MemberId, OpenWork, Plan,
-    PlanState, Registration, Task, Thresholds, Timestamp, Verb, WaitReason,
+    Action, ChangeState, Check, ClusterHosts, ClusterView, Deployment, Goal, Kind, MemberId,
+    OpenWork, Plan, PlanState, Registration, Task, Thresholds, Timestamp, Verb, WaitReason,
 };
 
 use crate::{
@@ -55,6 +55,10 @@ impl Run {
     /// Plans the goal, after Quorate has observed all members and then the failures.
     pub fn start(case: &Case) -> Result<Self, Vec<Check>> {
         let mut state = initial_state(&case.cluster);
+        if case.is_systemd {
+            let unit = case.cluster.kind.packaged_unit().unwrap().to_owned();
+            state.registration.hosts.deployment = Deployment::Systemd { unit };
+        }
         let mut healthy = case.cluster.clone();
         healthy
             .nodes
@@ -72,7 +76,7 @@ impl Run {
             groups: &[],
         };
         let mut plan = plan::plan(&case.goal, &subject)?;
-        plan.state = PlanState::Running;
+        (plan.id, plan.state) = ("plan".to_owned(), PlanState::Running);
         // The person configures the new machines as the preview says.
         let mut cluster = case.cluster.clone();
         for node in cluster.nodes.iter_mut().filter(|node| !node.is_member) {
@@ -219,6 +223,10 @@ impl Run {
             }
             Next::Start(Work::Change(action)) => self.change = Some(self.send(action)?),
             Next::Start(Work::Maintenance(member)) => self.reserve(member, &view)?,
+            Next::Wait(WaitReason::Person) if self.is_systemd() => self.run_script(&view)?,
+            Next::Wait(WaitReason::OldData) if self.is_systemd() => {
+                return Err("no script ends this wait".to_owned());
+            }
             Next::Wait(WaitReason::Person | WaitReason::OldData) => self.do_manual_step()?,
             Next::Wait(WaitReason::Unseal { address }) => self.unseal(address),
             Next::Again | Next::Finish(_) | Next::Reopen(_) => self.change = None,
@@ -317,6 +325,42 @@ impl Run {
         Err(violation.to_owned())
     }
 
+    fn is_systemd(&self) -> bool {
+        matches!(
+            self.state.registration.hosts.deployment,
+            Deployment::Systemd { .. }
+        )
+    }
+
+    /// Plays the runner: it carries out the task, and confirms the step if that is needed and accepted.
+    fn run_script(&mut self, view: &ClusterView) -> Checked {
+        let step = self.plan.current().unwrap().1.clone();
+        let task = step.machine_task.filter(|task| task.job == self.plan.id);
+        let task = task.ok_or("the step has no task of this plan")?;
+        if step
+            .command
+            .is_none_or(|script| script.contains("REPLACE_WITH_"))
+        {
+            return Err("the step has no script that can run".to_owned());
+        }
+        if !task.is_check {
+            self.do_manual_step()?;
+        }
+        let node = self
+            .cluster
+            .at(&format!("https://{}:7000", task.member.host));
+        let evidence = StepEvidence {
+            is_listening: self.cluster.nodes[node].process != Process::Stopped,
+            ..self.evidence(view)
+        };
+        if step.needs_confirmation && plan::contradiction(&self.plan, &evidence).is_none() {
+            let mut confirmed = self.plan.clone();
+            plan::advance(&mut confirmed, &Next::Finish(None), &evidence, self.now);
+            self.plan = confirmed;
+        }
+        Ok(())
+    }
+
     fn do_manual_step(&mut self) -> Checked {
         let step = self.plan.current().unwrap().1.clone();
         let node = match &step.task {
@@ -336,10 +380,17 @@ impl Run {
             {
                 return Err("a person is asked to empty or retire a healthy member".to_owned());
             }
+            Task::StartNode { .. } if self.is_systemd() => {
+                self.cluster.stop(node);
+                self.cluster.start_empty(node);
+            }
             Task::StartNode { .. } if step.needs_confirmation => self.cluster.stop(node),
             Task::StartNode { .. } | Task::StartMember { .. } => self.cluster.start_empty(node),
             Task::Join { .. } if self.cluster.nodes[node].runs() => self.cluster.add(node),
-            Task::StopNode => self.stop(node)?,
+            Task::StopNode => {
+                self.stop(node)?;
+                self.cluster.nodes[node].is_kept_off = true;
+            }
             Task::Restart if !self.restarted.contains(&node) => self.restart(node)?,
             Task::Join { .. } | Task::Restart => {}
             other => return Err(format!("a person is asked to do {other:?}")),
@@ -402,7 +453,7 @@ pub fn initial_state(cluster: &Cluster) -> ClusterState {
             read_only: false,
             ca_file: None,
             tls_server_name: None,
-            hosts: HostCommands::default(),
+            hosts: ClusterHosts::default(),
         },
         observation: None,
         memory: Memory::default(),

@@ -55,7 +55,12 @@ pub fn check(kind: Kind, faults: Faults, is_selected: fn(Shape) -> bool) {
             };
             if let Err(violation) = result {
                 let headline = violation.lines().next().unwrap().to_owned();
-                let example = || format!("{violation}\n{shape:?}\n{:?}", case.goal);
+                let example = || {
+                    format!(
+                        "{violation}\n{shape:?}\n{:?}, systemd: {}",
+                        case.goal, case.is_systemd
+                    )
+                };
                 violations.entry(headline).or_insert_with(example);
             }
         }

@@ -44,6 +44,7 @@ pub enum AuditAction {
     PlanApproved,
     PlanDenied,
     PlanStepClaimed,
+    PlanTaskReported,
     PlanStepDone,
     PlanStepReopened,
     PlanConfirmed,
@@ -56,6 +57,7 @@ pub enum AuditAction {
     PolicyResumed,
     WorkUnreadable,
     ClusterUnblocked,
+    InstallationsSaved,
 
     // Maintenance.
     MaintenanceStart,
@@ -63,6 +65,7 @@ pub enum AuditAction {
     MaintenanceStarted,
     MaintenanceForced,
     MaintenanceEnd,
+    MaintenanceWorkFailed,
     MaintenanceReleased,
     MaintenanceEnded,
 
@@ -239,6 +242,7 @@ impl AuditAction {
             | Self::PlanApproved
             | Self::PlanDenied
             | Self::PlanStepClaimed
+            | Self::PlanTaskReported
             | Self::PlanStepDone
             | Self::PlanStepReopened
             | Self::PlanConfirmed
@@ -251,11 +255,13 @@ impl AuditAction {
             | Self::PolicyResumed
             | Self::WorkUnreadable
             | Self::ClusterUnblocked
+            | Self::InstallationsSaved
             | Self::MaintenanceStart
             | Self::MaintenanceRequested
             | Self::MaintenanceStarted
             | Self::MaintenanceForced
             | Self::MaintenanceEnd
+            | Self::MaintenanceWorkFailed
             | Self::MaintenanceReleased
             | Self::MaintenanceEnded
             | Self::SnapshotStored

@@ -4,6 +4,13 @@ use leptos::{prelude::*, task::spawn_local};
 
 use crate::{components::unbroken::whole_ports, words::actions as words};
 
+/// The `tabindex` of a command. With one, it is a box of limited height, which the keyboard can scroll.
+#[must_use]
+pub fn scroll_stop(command: &str) -> Option<&'static str> {
+    const MOST_LINES: usize = 10;
+    (command.lines().count() > MOST_LINES).then_some("0")
+}
+
 /// Shows a text with a copy button. `label` names it.
 #[component]
 pub fn Command(
@@ -25,7 +32,7 @@ pub fn Command(
     };
     view! {
         <div class="command">
-            <code class="command-text" role="group" aria-label=label>{whole_ports(&command)}</code>
+            <code class="command-text" role="group" aria-label=label tabindex=scroll_stop(&command)>{whole_ports(&command)}</code>
             <button type="button" class="quiet"
                 aria-label=format!("{}: {label}", words::COPY) on:click=copy>
                 {words::COPY}

@@ -277,6 +277,7 @@ fn issue_links_to_recovery_until_one_runs() {
     view.issues[0].next_steps[0].plan = Some(Goal::Recover {
         from: None,
         from_snapshot: None,
+        undo: None,
         with: Vec::new(),
     });
     let html = issues(view.clone());

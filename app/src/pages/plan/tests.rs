@@ -1,6 +1,6 @@
 //! The page of a plan as HTML.
 
-use quorate_model::{Goal, NextStep, Plan, PlanState};
+use quorate_model::{Goal, MachineAction, MachineTask, NextStep, Plan, PlanState, TaskMember};
 
 use super::details;
 use crate::{
@@ -28,6 +28,38 @@ fn only_the_awaited_step_shows_its_command() {
     }
     assert!(!page(restart(PlanState::Waiting, 1, 3), false).contains("<form"));
     assert!(!page(restart(PlanState::Paused, 1, 3), true).contains("systemctl"));
+}
+
+#[test]
+fn run_command_comes_first_if_it_can_run() {
+    const RUN: &str = "--run";
+    let with_script = |state, script: &str| {
+        let mut plan = restart(state, 1, 3);
+        for step in &mut plan.steps {
+            step.machine_task = Some(MachineTask::new(
+                "",
+                TaskMember::default(),
+                MachineAction::Restart,
+            ));
+            step.command = Some(script.to_owned());
+        }
+        plan
+    };
+    let long = "systemctl restart etcd\n".repeat(50);
+    let html = page(with_script(PlanState::Waiting, &long), true);
+    assert_contains(&html, &["quorate ctl plan resume", RUN, "tabindex=\"0\""]);
+    assert!(html.find(RUN) < html.find("systemctl"), "{html}");
+    for (plan, can_control) in [
+        (with_script(PlanState::Waiting, &long), false),
+        (with_script(PlanState::Stopped, &long), true),
+        (
+            with_script(PlanState::Waiting, "REPLACE_WITH_STOP_COMMAND"),
+            true,
+        ),
+        (restart(PlanState::Waiting, 1, 3), true),
+    ] {
+        assert!(!page(plan, can_control).contains(RUN));
+    }
 }
 
 #[test]

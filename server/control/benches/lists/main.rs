@@ -16,7 +16,7 @@ use quorate_control::{
     Result, Schedule, Settings, SnapshotSchedule, StorageSettings,
 };
 use quorate_model::{
-    AccessRole, Action, ActivityQuery, ClusterSelector, Grant, HostCommands, KeepRule, Kind,
+    AccessRole, Action, ActivityQuery, ClusterHosts, ClusterSelector, Grant, KeepRule, Kind,
     LeaderStatus, Registration, Thresholds,
     audit::{EntryKind, Filter},
 };
@@ -49,7 +49,7 @@ fn settings(directory: &Path, clusters: &[SimulatedCluster]) -> Settings {
                 read_only: false,
                 ca_file: None,
                 tls_server_name: None,
-                hosts: HostCommands::default(),
+                hosts: ClusterHosts::default(),
             },
             driver: cluster.driver(),
             seeds: Vec::new(),

@@ -114,7 +114,8 @@ const TABLES: &str = "
          cluster TEXT PRIMARY KEY,
          membership TEXT,
          summary TEXT,
-         addresses TEXT
+         addresses TEXT,
+         installations TEXT
      ) STRICT;
 
      CREATE TABLE snapshots (

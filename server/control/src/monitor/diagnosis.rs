@@ -6,7 +6,7 @@ use std::{path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
 use quorate_domain::identity::ClusterIdentity;
-use quorate_driver_api::{Depth, Diagnosis, Driver};
+use quorate_driver_api::{Depth, Diagnosis, Driver, PollContext, parse_origin};
 use quorate_model::{
     ClusterName, ClusterView, Issue, IssueCode, Member, MemberView, Membership, NodeReport, Note,
     Observation, Severity,
@@ -42,6 +42,8 @@ pub struct Diagnoses {
 #[derive(Debug)]
 pub struct ClusterDiagnosis {
     pub lines: Vec<Diagnosis>,
+    /// The failed tests of seeds that are no members, and that the server does not need.
+    pub unused_seeds: Vec<Diagnosis>,
     /// Most urgent first.
     pub issues: Vec<Issue>,
     /// The last poll.
@@ -156,8 +158,25 @@ async fn diagnose_cluster(setup: &ClusterSetup, saved: SavedClusterState) -> Clu
         lines.extend(answering.map(member_line));
         view.issues
     };
+    // Without saved addresses, the seeds are new, and one that fails may be a mistake.
+    let are_members_saved = !context.addresses.urls().is_empty();
+    let is_unused =
+        |line: &Diagnosis| !line.ok && are_members_saved && is_of_non_member(line, &observation);
+    let (unused_seeds, mut lines): (Vec<_>, Vec<_>) = lines.into_iter().partition(is_unused);
+    if !has_good_seed && !unused_seeds.is_empty() {
+        // Drivers test the credential only at a seed that responds.
+        let context = monitor.take_poll_context();
+        let context = PollContext {
+            seeds: Some(context.addresses.urls()),
+            ..context
+        };
+        lines.retain(|line| line.ok || line.seed.is_some());
+        let tests = setup.driver.diagnose(&context).await;
+        lines.extend(tests.into_iter().filter(|line| line.seed.is_none()));
+    }
     ClusterDiagnosis {
         lines: merge_causes(lines),
+        unused_seeds,
         issues,
         observation,
     }
@@ -219,6 +238,19 @@ fn has_issue(line: &Diagnosis, observation: &Observation) -> bool {
             Note::SourceFailed { source, .. } => source == seed,
             _ => false,
         })
+}
+
+/// Whether the poll has found the members, and none has the address of this line's seed.
+fn is_of_non_member(line: &Diagnosis, observation: &Observation) -> bool {
+    let (Some(seed), Some(membership)) = (&line.seed, &observation.membership) else {
+        return false;
+    };
+    let is_member = |node: &NodeReport| {
+        node.asked.as_ref() == Some(seed) && membership.member(&node.id).is_some()
+    };
+    parse_origin(seed).is_some()
+        && !observation.membership_remembered
+        && !observation.nodes.iter().any(is_member)
 }
 
 fn member_line(member: &MemberView) -> Diagnosis {

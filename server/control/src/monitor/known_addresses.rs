@@ -3,7 +3,7 @@
 
 use parking_lot::Mutex;
 use quorate_domain::groups::GroupTable;
-use quorate_driver_api::MemberAddresses;
+use quorate_driver_api::{MemberAddresses, parse_origin};
 use quorate_model::{Observation, Timestamp};
 use serde::{Deserialize, Serialize};
 use url::Url;
@@ -74,6 +74,14 @@ impl KnownAddresses {
     /// Where each member last answered, to this process or an earlier one.
     pub(super) fn current(&self) -> MemberAddresses {
         self.state.lock().addresses.clone()
+    }
+
+    /// The addresses for the first poll, if a seed is no member's address. It may be a retired machine,
+    /// which must not be the only one that is asked for the membership.
+    pub(super) fn for_first_poll(&self) -> Option<Vec<Url>> {
+        let members = self.state.lock().addresses.urls();
+        let mut seeds = self.seeds.iter().filter_map(|seed| parse_origin(seed));
+        (!members.is_empty() && seeds.any(|seed| !members.contains(&seed))).then_some(members)
     }
 
     /// The addresses to poll after a poll in which no node reported the membership. Returned once.
@@ -161,6 +169,24 @@ mod tests {
         let nothing = observation();
         assert_eq!(next.recalled(&nothing).unwrap().len(), 2);
         assert!(next.recalled(&nothing).is_none(), "once");
+    }
+
+    #[test]
+    fn first_poll_asks_members_only_with_retired_seed() {
+        let first = |saved: &str, now: &str| {
+            let saved = SavedAddresses {
+                seeds: vec![saved.to_owned()],
+                reported_at: Timestamp::default(),
+                addresses: serde_json::from_str(r#"{"b": "http://b:1"}"#).unwrap(),
+            };
+            KnownAddresses::of(vec![now.to_owned()], Some(saved)).for_first_poll()
+        };
+        assert_eq!(
+            first("http://a:1", "http://a:1").unwrap(),
+            ["http://b:1".parse().unwrap()]
+        );
+        assert_eq!(first("http://b:1", "http://b:1"), None);
+        assert_eq!(first("http://a:1", "http://other:1"), None);
     }
 
     fn observation() -> Observation {

@@ -7,7 +7,7 @@ use quorate_database::{
     FromRow, SqlRow, TextList, query, query_as, query_scalar, signed, unsigned,
 };
 use quorate_domain::activity::RETENTION_MS;
-use quorate_model::{ActivityKind, ActivityQuery, ClusterName, Event, Membership};
+use quorate_model::{ActivityKind, ActivityQuery, ClusterName, Event, Installation, Membership};
 
 use super::{known_addresses::SavedAddresses, poll_summary::PollSummary};
 use crate::{
@@ -15,7 +15,8 @@ use crate::{
     base::database::{optional_json, read_only_connection},
 };
 
-const SELECT_STATE: &str = "SELECT membership, summary, addresses FROM clusters WHERE cluster = ?";
+const SELECT_STATE: &str =
+    "SELECT membership, summary, addresses, installations FROM clusters WHERE cluster = ?";
 const READING_STATE: &str = "reading the saved state of a cluster";
 
 /// State of a cluster at the last poll.
@@ -24,6 +25,8 @@ pub(crate) struct SavedClusterState {
     pub(crate) membership: Option<Membership>,
     pub(crate) summary: Option<PollSummary>,
     pub(crate) addresses: Option<SavedAddresses>,
+    /// Polls do not save these.
+    pub(crate) installations: Vec<Installation>,
 }
 
 impl FromRow for SavedClusterState {
@@ -32,6 +35,7 @@ impl FromRow for SavedClusterState {
             membership: optional_json(row, "membership")?,
             summary: optional_json(row, "summary")?,
             addresses: optional_json(row, "addresses")?,
+            installations: optional_json(row, "installations")?.unwrap_or_default(),
         })
     }
 }
@@ -64,6 +68,20 @@ impl ClusterTable {
     pub(crate) async fn state(&self, cluster: &ClusterName) -> Result<SavedClusterState> {
         let state = query_as(SELECT_STATE).bind(cluster.as_str());
         Ok(self.0.row(READING_STATE, state).await?.unwrap_or_default())
+    }
+
+    pub(crate) async fn save_installations(
+        &self,
+        cluster: &ClusterName,
+        installations: &Vec<Installation>,
+    ) -> Result<()> {
+        let upsert = query(
+            "INSERT INTO clusters (cluster, installations) VALUES (?, ?)
+             ON CONFLICT (cluster) DO UPDATE SET installations = excluded.installations",
+        )
+        .bind(cluster.as_str())
+        .bind(Json(installations));
+        self.0.execute("saving installations", upsert).await
     }
 
     /// Keeps the saved value of each part that is `None`.

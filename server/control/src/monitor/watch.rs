@@ -16,8 +16,8 @@ use quorate_domain::{
 };
 use quorate_driver_api::{Applied, Driver, Receipt, SnapshotTarget};
 use quorate_model::{
-    Action, ChangeId, ClusterName, ClusterView, Membership, Note, OpenWork, RecoveryOperation,
-    Registration, Step, Timestamp,
+    Action, ChangeId, ClusterName, ClusterView, Installation, Membership, Note, OpenWork,
+    RecoveryOperation, Registration, Step, Timestamp,
 };
 use serde_json::json;
 use tokio::{
@@ -28,6 +28,7 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     cluster_client::ClusterClient,
+    installations::with_installations,
     join_rules::JoinRule,
     known_addresses::KnownAddresses,
     poll_summary::{LeaderAndTerm, PollSummary},
@@ -90,6 +91,8 @@ impl ClusterScope {
 pub(crate) struct ClusterMonitor {
     name: ClusterName,
     registration: Current<Registration>,
+    /// As in the store. `registration` has those of its unit.
+    installations: Current<Vec<Installation>>,
     pub(crate) client: ClusterClient,
     pub(super) join_allowed: Current<Vec<JoinRule>>,
     /// See `Registry::lease`.
@@ -135,6 +138,7 @@ impl ClusterMonitor {
         intervals: PollIntervals,
         known: SavedClusterState,
     ) -> Self {
+        let registration = with_installations(registration, &known.installations);
         let known_addresses = KnownAddresses::of(client.seeds(), known.addresses.clone());
         let mut memory = Memory {
             membership_reported_at: known_addresses.reported_at(),
@@ -154,6 +158,7 @@ impl ClusterMonitor {
         Self {
             name: registration.name.clone(),
             registration: Current::new(registration),
+            installations: Current::new(known.installations),
             client,
             join_allowed: Current::new(join_allowed),
             leases: Arc::default(),
@@ -164,8 +169,8 @@ impl ClusterMonitor {
             summary: Mutex::new(known.summary),
             last_membership: Mutex::new(known.membership),
             outside_changes: other_writers::OutsideChanges::default(),
+            new_fallback: Mutex::new(known_addresses.for_first_poll()),
             known_addresses,
-            new_fallback: Mutex::new(None),
             state_queue: polling::StateQueue::new(),
             group: None,
             groups: GroupMonitors::default(),
@@ -425,16 +430,29 @@ impl ClusterMonitor {
     }
 
     pub(crate) fn has_settings_of(&self, setup: &CheckedSetup) -> bool {
-        *self.registration() == setup.registration
+        *self.registration()
+            == with_installations(setup.registration.clone(), &self.installations.get())
             && *self.join_allowed.get() == setup.join_allowed
             && self.intervals() == setup.polling
+    }
+
+    pub(super) fn set_installations(&self, installations: Vec<Installation>) {
+        // `reconfigure` holds this lock too, so neither undoes the other.
+        let _groups = self.groups.monitors.lock();
+        let registration =
+            with_installations(Arc::unwrap_or_clone(self.registration()), &installations);
+        self.installations.set(installations);
+        self.state.write().registration = registration.clone();
+        self.registration.set(registration);
+        self.tick();
     }
 
     pub(crate) fn reconfigure(&self, setup: &CheckedSetup) {
         // Under the lock of the groups, so that a new one misses nothing.
         let groups = self.groups.monitors.lock();
         for monitor in groups.values().map(Arc::as_ref).chain([self]) {
-            let mut registration = setup.registration.clone();
+            let mut registration =
+                with_installations(setup.registration.clone(), &self.installations.get());
             registration.policy.take_if(|_| monitor.group.is_some());
             monitor.state.write().registration = registration.clone();
             monitor.registration.set(registration);
@@ -469,8 +487,8 @@ impl ClusterMonitor {
         let lineage = self.state.read().memory.lineage.clone();
         let retired = match &step.action {
             Action::Recover {
-                operation: RecoveryOperation::Adopt { retired, .. },
-            } => Some(retired),
+                operation: RecoveryOperation::Adopt { addresses, retired },
+            } => Some(lineage.with_former_voters(retired, addresses)),
             _ => None,
         };
         let has_new_id = self.is_replaced();
@@ -493,7 +511,7 @@ impl ClusterMonitor {
             let memory = &mut self.state.write().memory;
             memory.lineage = match retired.zip(memory.polled_at) {
                 // A poll may already have put the new ID into the present one.
-                Some((retired, now)) => lineage.recovered(id, retired, now),
+                Some((retired, now)) => lineage.recovered(id, &retired, now),
                 None => std::mem::take(&mut memory.lineage).accepted(has_new_id),
             };
             memory.lineage.accepted_at = memory.polled_at;

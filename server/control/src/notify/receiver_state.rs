@@ -81,7 +81,7 @@ impl TrackedIssue {
             let since = self.issue.issue.since;
             self.issue.issue = Issue {
                 since,
-                ..issue.clone()
+                ..issue.without_scripts(self.issue.cluster.as_ref().map_or("", ClusterName::as_str))
             };
         }
     }
@@ -149,7 +149,7 @@ impl ReceiverState {
         NotifiedIssue {
             id: format!("{}-{}", issue.since.unix_ms(), self.last_id),
             cluster: cluster.cloned(),
-            issue: issue.clone(),
+            issue: issue.without_scripts(cluster.map_or("", ClusterName::as_str)),
             ended_at: None,
             is_resolved: false,
         }

@@ -3,8 +3,10 @@
 use std::sync::Arc;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{plan, plan::Next, recovery};
-use quorate_model::{ChangeState, Plan, PlanRequest, PlanState, Task, audit::AuditAction};
+use quorate_domain::{plan, plan::Next};
+use quorate_model::{
+    ChangeState, Plan, PlanRequest, PlanState, StepClaim, Task, audit::AuditAction,
+};
 
 use super::{PlanRun, Plans, draft};
 use crate::{
@@ -20,7 +22,7 @@ pub(super) enum PlanCommand {
     Cancel,
     /// With the number of the step, from 1.
     Confirm(Option<usize>),
-    Claim,
+    Claim(StepClaim),
 }
 
 impl Plans {
@@ -83,13 +85,19 @@ impl Plans {
             .await
     }
 
-    /// Takes over the step that the plan waits for, once. A command that two clients run could stop a
+    /// Claims the step that the plan waits for, by default once. A command that two clients run could stop a
     /// member again after its maintenance has ended.
     ///
     /// # Errors
     /// As [`Plans::pause`].
-    pub async fn claim(&self, operator: &Operator, id: &str, decision: &Decision) -> Result<Plan> {
-        self.command(PlanCommand::Claim, operator, id, decision)
+    pub async fn claim(
+        &self,
+        operator: &Operator,
+        id: &str,
+        claim: StepClaim,
+        decision: &Decision,
+    ) -> Result<Plan> {
+        self.command(PlanCommand::Claim(claim), operator, id, decision)
             .await
     }
 
@@ -196,28 +204,9 @@ impl Plans {
                 self.confirm_step(&mut plan, operator).await?;
                 entry
             }
-            (PlanCommand::Claim, PlanState::Waiting) => {
-                let at = position(&plan);
-                let step = plan.steps.get_mut(at).filter(|step| !step.claimed);
-                step.ok_or_else(already_claimed)?.claimed = true;
-                if plan
-                    .current()
-                    .is_some_and(|(_, step)| step.task == Task::Restart)
-                {
-                    let own = self
-                        .read_facts(&mut plan)
-                        .await?
-                        .and_then(|facts| facts.maintenance);
-                    let id = own.map(|own| own.id).unwrap_or_default();
-                    self.maintenance.begin_command(&id).await?;
-                    if let Some(step) = plan.steps.get_mut(at) {
-                        step.maintenance = Some(id);
-                    }
-                }
-                entry(
-                    AuditAction::PlanStepClaimed,
-                    &format!("a client carries out step {}.", at + 1),
-                )
+            (PlanCommand::Claim(claim), state) if state.is_active() => {
+                let what = self.claim_step(&mut plan, &claim, operator).await?;
+                entry(AuditAction::PlanStepClaimed, &what)
             }
             _ => return Err(wrong_state(&plan)),
         };
@@ -264,6 +253,13 @@ impl Plans {
     async fn confirm_step(&self, plan: &mut Plan, operator: &Operator) -> Result<()> {
         let facts = self.read_facts(plan).await?;
         let task = plan.current().map(|(_, step)| step.task.clone());
+        let can_be_confirmed = plan
+            .current()
+            .is_some_and(|(_, current)| match current.task {
+                Task::StartNode { .. } | Task::StopNode => true,
+                Task::Recover { step, .. } if step.can_be_confirmed() => true,
+                _ => current.needs_confirmation,
+            });
         match (task, facts) {
             (Some(Task::Restart), Some(facts)) => {
                 let id = facts
@@ -272,14 +268,8 @@ impl Plans {
                     .unwrap_or_default();
                 self.maintenance.confirm_restart(operator, &id).await
             }
-            (Some(Task::StartNode { .. } | Task::StopNode), Some(facts)) => {
-                facts.with(|evidence| {
-                    plan::advance(plan, &Next::Finish(None), evidence, self.core.now())
-                });
-                Ok(())
-            }
-            (Some(Task::Recover { step, .. }), Some(facts)) if step.can_be_confirmed() => {
-                if let Some(what) = facts.with(|evidence| recovery::contradiction(plan, evidence)) {
+            (Some(_), Some(facts)) if can_be_confirmed => {
+                if let Some(what) = facts.with(|evidence| plan::contradiction(plan, evidence)) {
                     return Err(ControlError::WrongState {
                         what,
                         hint: "Run the command of the step on its machine first.",
@@ -300,13 +290,6 @@ impl Plans {
     pub(super) fn running(&self, plan: &Plan) -> Result<Arc<PlanRun>> {
         let run = self.open.lock().get(&plan.id).cloned();
         run.ok_or_else(|| wrong_state(plan))
-    }
-}
-
-fn already_claimed() -> ControlError {
-    ControlError::WrongState {
-        what: "another client carries out this step".to_owned(),
-        hint: "If its command no longer runs, pause the plan and resume it.",
     }
 }
 

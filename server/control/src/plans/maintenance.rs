@@ -187,8 +187,15 @@ impl Maintenances {
             .await
     }
 
-    /// A client is about to run the command of a plan's step. What has happened before proves nothing.
-    pub(super) async fn begin_command(&self, id: &str) -> Result<()> {
+    /// A client is about to run the command of a plan's step. What has happened before proves nothing, unless it
+    /// continues an earlier command.
+    pub(super) async fn begin_command(
+        &self,
+        id: &str,
+        is_continued: bool,
+        boot_id: Option<String>,
+    ) -> Result<()> {
+        request::validate_boot_id(boot_id.as_deref())?;
         let ended = || ControlError::WrongState {
             what: "the maintenance of this step has ended".to_owned(),
             hint: "Do not stop the member. Read the plan again to see its state.",
@@ -196,7 +203,14 @@ impl Maintenances {
         let lock = self.lock_of(id).ok_or_else(ended)?;
         let requester = lock.lock().await;
         let mut open = self.current(id).ok_or_else(ended)?;
-        self.begin_proof(&mut open).await;
+        if is_continued {
+            // It must not end while the command may still stop the member.
+            open.released_at = None;
+            open.request.boot_id = open.request.boot_id.or(boot_id);
+        } else {
+            self.begin_proof(&mut open).await;
+            open.request.boot_id = boot_id;
+        }
         self.update(open, &requester, None).await
     }
 
@@ -227,6 +241,12 @@ impl Maintenances {
         let Some(mut maintenance) = self.current(id) else {
             return Ok(());
         };
+        if how.failed {
+            let what = "The caller reports that its work has failed or was interrupted.";
+            let mut entry = draft(by, AuditAction::MaintenanceWorkFailed, &maintenance, what);
+            entry.outcome = Some(Outcome::Failed);
+            return self.update(maintenance, &requester, Some(entry)).await;
+        }
         let before = maintenance.clone();
         let now = self.core.now();
         maintenance::release(&mut maintenance, &how, now);
@@ -242,6 +262,10 @@ impl Maintenances {
             (true, MaintenanceEnd { confirm: true, .. }) => (
                 AuditAction::MaintenanceReleased,
                 "No restart is pending. It ends when the members are back.",
+            ),
+            (true, _) if maintenance::is_reboot_reported(&maintenance) => (
+                AuditAction::MaintenanceReleased,
+                "The caller reports that the host has rebooted. It ends when the members are back.",
             ),
             (true, _) => (
                 AuditAction::MaintenanceReleased,

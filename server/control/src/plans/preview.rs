@@ -127,8 +127,9 @@ pub(super) fn validate_goal(goal: &Goal) -> Result<()> {
         Goal::Recover {
             from,
             from_snapshot,
+            undo,
             ..
-        } => from.as_ref().or(from_snapshot.as_ref()),
+        } => from.as_ref().or(from_snapshot.as_ref()).or(undo.as_ref()),
         Goal::Resize { remove, .. } => {
             remove
                 .iter()

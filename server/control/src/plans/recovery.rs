@@ -124,6 +124,8 @@ impl Plans {
         decide: impl FnOnce(&RecoverySituation<'_>) -> T,
     ) -> Result<T> {
         let snapshots = self.snapshots.restorable(monitor.name()).await?;
+        let mut ended: Vec<Plan> = self.table.newest(monitor.name(), RECENT_PLANS).await?;
+        ended.retain(|plan| plan.state.is_final());
         let program = self.monitor.clusters.get(monitor.name());
         let program = program.as_deref().unwrap_or(monitor);
         Ok(in_situation(
@@ -132,7 +134,12 @@ impl Plans {
             view,
             self.core.now(),
             &snapshots,
-            decide,
+            |situation| {
+                decide(&RecoverySituation {
+                    ended_plans: &ended,
+                    ..*situation
+                })
+            },
         ))
     }
 
@@ -142,18 +149,8 @@ impl Plans {
         view: &ClusterView,
         goal: &Goal,
     ) -> Result<Plan> {
-        let mut ended: Vec<Plan> = self.table.newest(monitor.name(), RECENT_PLANS).await?;
-        ended.retain(|plan| plan.state.is_final());
         let mut plan = self
-            .with_situation(monitor, view, |situation| {
-                recovery::plan(
-                    goal,
-                    &RecoverySituation {
-                        ended_plans: &ended,
-                        ..*situation
-                    },
-                )
-            })
+            .with_situation(monitor, view, |situation| recovery::plan(goal, situation))
             .await?
             .map_err(|checks| ControlError::Refused { checks })?;
         for warning in self.endings(&plan) {
@@ -161,7 +158,10 @@ impl Plans {
                 plan.checks.push(warning);
             }
         }
-        if matches!(plan.goal, Goal::Recover { from: Some(_), .. }) {
+        if matches!(
+            plan.goal,
+            Goal::Recover { from: Some(_), .. } | Goal::Recover { undo: Some(_), .. }
+        ) {
             return Ok(plan);
         }
         // Quorate sends its credential to these addresses.

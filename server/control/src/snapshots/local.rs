@@ -182,12 +182,17 @@ impl Snapshots {
 
     /// The file for a download or a copy. `None` also while it is in plain text although it must not be.
     pub(super) fn file_to_hand_out<'a>(&self, snapshot: &'a Snapshot) -> Option<&'a Path> {
+        let file = snapshot.file.as_deref();
+        file.filter(|_| self.may_hand_out(snapshot))
+    }
+
+    /// Whether it is encrypted, or its cluster has no keys.
+    pub(super) fn may_hand_out(&self, snapshot: &Snapshot) -> bool {
         let keys = self
             .settings
             .get()
             .encrypt_to(self.monitor.scope(&snapshot.cluster).get());
-        let is_allowed = snapshot.encrypted.is_some() || keys.is_empty();
-        snapshot.file.as_deref().filter(|_| is_allowed)
+        snapshot.encrypted.is_some() || keys.is_empty()
     }
 
     /// Replaces the file of a listed snapshot with an encrypted one, if a schedule of its cluster has keys,

@@ -29,6 +29,7 @@ impl Snapshots {
                 is_encrypted: snapshot.encrypted.is_some()
                     || snapshot.copies.iter().any(|copy| copy.encrypted),
                 sha256: snapshot.sha256?,
+                size_bytes: snapshot.bytes.unwrap_or_default(),
                 origin: snapshot.origin?,
                 test: snapshot.restore_test,
                 id: snapshot.id,
@@ -141,6 +142,43 @@ impl Snapshots {
             }
         }
         Err(why)
+    }
+
+    /// Gets a snapshot from its storage, as it is stored. `None` outside of a recovery, whose end removes the file.
+    pub(super) async fn stage_stored(&self, snapshot: &Snapshot) -> Result<Option<PathBuf>> {
+        let is_recovering = self
+            .monitor
+            .clusters
+            .get(&snapshot.cluster)
+            .is_some_and(|monitor| {
+                let view = monitor.with_work_of_groups(monitor.view(self.core.now()));
+                view.plan
+                    .is_some_and(|plan| plan.is_recovery && plan.has_started)
+            });
+        // Not the name of an upload, which counts as decrypted.
+        let staged = self
+            .file_named(&snapshot.cluster, &snapshot.id)
+            .with_extension(format!("stored.{STAGED}"));
+        let mut result = Ok(None);
+        for copy in &snapshot.copies {
+            if !is_recovering || !self.may_hand_out(snapshot) || copy.state != CopyState::Stored {
+                continue;
+            }
+            match self.download(snapshot, &copy.storage, &staged).await {
+                Ok(()) => return Ok(Some(staged)),
+                Err(error) => {
+                    let what = format!(
+                        "cannot read the snapshot from the storage {}: {error}",
+                        copy.storage
+                    );
+                    result = Err(ControlError::invalid(
+                        what,
+                        "Repair the storage, or choose another snapshot.",
+                    ));
+                }
+            }
+        }
+        result
     }
 
     async fn download(&self, snapshot: &Snapshot, storage: &str, out: &Path) -> Result<(), String> {

@@ -68,9 +68,13 @@ impl Snapshots {
                 .into_iter()
                 .flat_map(|snapshot| &snapshot.copies);
             storages.extend(copies.map(|copy| copy.storage.clone()));
-            status.failure = storages
+            let failed = storages
                 .iter()
                 .find_map(|storage| failed_copy(&snapshots, storage));
+            if let Some((snapshot, why)) = failed {
+                status.failure = Some(why);
+                status.is_copy_retried = snapshot.here;
+            }
         }
         let rules = self.rules(monitor);
         let schedules = rules.settings.covering(rules.scope.get());
@@ -184,13 +188,15 @@ fn least<T: Ord>(one: Option<T>, other: Option<T>) -> Option<T> {
     one.into_iter().chain(other).min()
 }
 
-/// Why the newest snapshot for this storage is not stored there.
-fn failed_copy(snapshots: &[Snapshot], storage: &str) -> Option<String> {
-    let copies = snapshots.iter().flat_map(|snapshot| &snapshot.copies);
-    let mut copies = copies.filter(|copy| copy.storage == storage);
+/// The newest snapshot for this storage if it is not stored there, and why.
+fn failed_copy<'a>(snapshots: &'a [Snapshot], storage: &str) -> Option<(&'a Snapshot, String)> {
+    let mut copies = snapshots
+        .iter()
+        .filter_map(|snapshot| Some((snapshot, snapshot.copy(storage)?)));
     // The first attempt for a newer one may still run.
-    let newest = copies.find(|copy| copy.state != CopyState::Pending || copy.error.is_some())?;
+    let (snapshot, newest) =
+        copies.find(|(_, copy)| copy.state != CopyState::Pending || copy.error.is_some())?;
     let error = newest.error.as_ref();
     let error = error.filter(|_| newest.state == CopyState::Pending)?;
-    Some(format!("it is not stored in {storage}: {error}"))
+    Some((snapshot, format!("it is not stored in {storage}: {error}")))
 }

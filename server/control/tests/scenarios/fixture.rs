@@ -8,8 +8,8 @@ use quorate_control::{
 };
 use quorate_driver_api::Driver;
 use quorate_model::{
-    AccessRole, Action, Actor, AuthMethod, Change, ChangeState, ClusterName, ClusterView, Grant,
-    HostCommands, Kind, LeaderStatus, Registration, Source, Thresholds,
+    AccessRole, Action, Actor, AuthMethod, Change, ChangeState, ClusterHosts, ClusterName,
+    ClusterView, Grant, Kind, LeaderStatus, Registration, Source, Thresholds,
     audit::{Entry, EntryKind, Filter},
 };
 use quorate_simulated::SimulatedCluster;
@@ -240,7 +240,7 @@ pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Se
                 read_only: false,
                 ca_file: None,
                 tls_server_name: None,
-                hosts: HostCommands::default(),
+                hosts: ClusterHosts::default(),
             },
             driver,
             seeds: Vec::new(),

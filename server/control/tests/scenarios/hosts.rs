@@ -250,7 +250,12 @@ async fn plan_waits_for_the_command_then_checks_the_version() {
     fixture
         .control
         .plans
-        .claim(&fixture.ada, &plan.id, &Decision::default())
+        .claim(
+            &fixture.ada,
+            &plan.id,
+            Default::default(),
+            &Decision::default(),
+        )
         .await
         .unwrap();
     fixture.cluster.set_version("n2", "1.1");

@@ -24,6 +24,7 @@ mod change_requests;
 mod changes;
 mod fixture;
 mod hosts;
+mod installations;
 mod maintenance;
 mod maintenance_endings;
 mod monitoring;

@@ -270,7 +270,7 @@ async fn commands_reject_another_digest() {
         digest: Some("00".to_owned()),
     };
     let mut answers = vec![
-        plans.claim(ada, &id, &wrong).await,
+        plans.claim(ada, &id, Default::default(), &wrong).await,
         plans.confirm(ada, &id, None, &wrong).await,
         plans.pause(ada, &id, &wrong).await,
         plans.cancel(ada, &id, &wrong).await,

@@ -14,6 +14,7 @@ use quorate_test_base::wait;
 use crate::{
     approvals::{approver, because, rule},
     fixture::{CLUSTER, Fixture, WAIT_LIMIT, granted, promote, settings_with},
+    installations::{save, saved_directories, set_unit},
     maintenance::{grant, request},
     notifications::{N2_SILENT, N4_SILENT, Receiver, notify},
     plans::{NEW_NODE, complete, replace, submit, wait_for_state, with_account},
@@ -386,4 +387,21 @@ async fn read_only_does_not_hand_open_work_to_another_name() {
         test.reload(brake).await.unwrap();
     }
     test.reload(|_| {}).await.unwrap();
+}
+
+#[tokio::test]
+async fn installations_apply_only_to_their_unit() {
+    let reloading = Reloading::start().await;
+    reloading
+        .reload(|reload| set_unit(&mut reload.clusters, "etcd"))
+        .await
+        .unwrap();
+    save(&reloading.fixture, "h1", "/data").await;
+    for (unit, count) in [("etcd", 1), ("other", 0), ("etcd", 1)] {
+        reloading
+            .reload(|reload| set_unit(&mut reload.clusters, unit))
+            .await
+            .unwrap();
+        assert_eq!(saved_directories(&reloading.fixture).len(), count);
+    }
 }

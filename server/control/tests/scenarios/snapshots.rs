@@ -304,6 +304,12 @@ async fn snapshot_issues_end_after_next_snapshot() {
     fixture.control.schedules.make_due_for_tests().await;
     let fails = issue(&fixture, IssueCode::SnapshotFails).await;
     assert!(fails.text.contains("not stored in backups"), "{fails:?}");
+    let commands: Vec<_> = fails
+        .next_steps
+        .iter()
+        .map(|step| step.command.as_deref())
+        .collect();
+    assert_eq!(commands, [Some("sudo quorate check")]);
     let late = issue(&fixture, IssueCode::SnapshotLate).await;
     let step = late.next_steps[0].action.clone().unwrap();
     assert_eq!(step, Action::Snapshot);

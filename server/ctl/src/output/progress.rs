@@ -21,7 +21,7 @@ fn shown() -> Option<ProgressBar> {
 }
 
 /// Runs `print` so that its lines appear above the bar, and not in the middle of it.
-pub(super) fn above<T>(print: impl FnOnce() -> T) -> T {
+pub(crate) fn above<T>(print: impl FnOnce() -> T) -> T {
     match shown() {
         Some(bar) => bar.suspend(print),
         None => print(),

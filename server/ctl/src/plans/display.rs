@@ -68,11 +68,16 @@ fn print_how_to_start(plan: &PlanResponse) {
     }
 }
 
-pub fn print_details(plan: &PlanResponse) {
+/// Prints the outline of a plan, with the state of each step.
+pub fn print_steps(plan: &PlanResponse) {
     Outline::of_plan(plan, |step| {
         format!("[{}] {}", cell(&step.state), step_text(step))
     })
     .print();
+}
+
+pub fn print_details(plan: &PlanResponse) {
+    print_steps(plan);
     if let Some(recovery) = &plan.recovery {
         print_sources(&recovery.sources, Some(&recovery.source), &recovery.basis);
     }
@@ -146,8 +151,8 @@ fn print_sources(sources: &[RecoverySource], chosen_id: Option<&str>, basis: &st
     output::print("");
 }
 
-/// Prints every step with its command. The warnings come first, so that they are read before anything is done.
-pub fn print_runbook(plan: &PlanResponse) {
+/// Prints what a recovery leads to, and what it loses.
+pub fn print_recovery_outline(plan: &PlanResponse) {
     let outline = Outline::of_plan(plan, step_text);
     outline.print_summary();
     if let Some(recovery) = &plan.recovery
@@ -162,6 +167,11 @@ pub fn print_runbook(plan: &PlanResponse) {
         ));
     }
     outline.print_notes();
+}
+
+/// Prints every step with its command. The warnings come first, so that they are read before anything is done.
+pub fn print_runbook(plan: &PlanResponse) {
+    print_recovery_outline(plan);
     for (position, step) in plan.steps.iter().enumerate() {
         output::print("");
         print_step_heading(plan, position, step);

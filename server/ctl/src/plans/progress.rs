@@ -1,13 +1,18 @@
-//! Follows a plan: prints each step once, and runs the caller's command for each restart.
+//! Follows a plan: prints each step once, and gives the manual ones to its [`Attendant`].
 
 use std::{
     io::IsTerminal as _,
-    sync::mpsc::{self, Receiver},
+    sync::{
+        LazyLock,
+        mpsc::{self, Receiver},
+    },
 };
 
+use parking_lot::Mutex;
 use quorate_api::{
-    ConfirmPlanRequest, DecisionRequest, EndMaintenanceRequest, PlanResponse, PlanStepResponse,
-    client::ApiClient,
+    ClaimPlanRequest, ConfirmPlanRequest, DecisionRequest, EndMaintenanceRequest, PlanResponse,
+    PlanStepResponse,
+    client::{ApiClient, Received},
     endpoints::{ClaimPlan, ConfirmPlan, EndMaintenance, GetMaintenance, GetPlan, PausePlan},
 };
 use quorate_model::{Expect, PlanState, PlanStepState, Task};
@@ -23,23 +28,71 @@ use crate::{
     exit::Exit,
     member_command::{self, MemberVariables},
     output::{self, cell},
+    runner::{Job, ssh::Ssh},
     show::ReadArgs,
     wait::Waiter,
 };
 
 const CLAIMED: &str = "If its command no longer runs, pause the plan, and resume it with --exec.";
 
+/// Who carries out the manual steps.
+pub enum Attendant<'a> {
+    /// `--wait`
+    Person,
+    /// `--exec`, with its command for each restart.
+    Exec(&'a str),
+    /// `--run`
+    Runner(&'a mut Job, &'a Ssh),
+}
+
+impl Attendant<'_> {
+    fn leaves_to_person(&self, step: &PlanStepResponse) -> bool {
+        match self {
+            Self::Person => true,
+            Self::Exec(_) => !is_restart(step),
+            Self::Runner(job, _) => job.leaves_to_person(step),
+        }
+    }
+
+    fn resume_command(&self, plan: &PlanResponse) -> String {
+        let options = match self {
+            Self::Person => "--wait".to_owned(),
+            Self::Exec(_) => format!("--expect {} --exec COMMAND", cell(&plan.expected())),
+            Self::Runner(job, _) => return job.resume_command(&plan.id),
+        };
+        format!("quorate ctl plan resume {} {options}", plan.id)
+    }
+}
+
 /// Returns when the plan has ended, is paused, or needs a person to start or to approve it.
 pub async fn follow(
     mut waiter: Waiter<'_>,
     id: &str,
-    exec: Option<&str>,
+    attendant: Attendant<'_>,
     read: &ReadArgs,
 ) -> Result<Exit, CtlError> {
+    let (plan, exit) = match attendant {
+        Attendant::Runner(job, ssh) => job.run(ssh, &mut waiter, id, read).await?,
+        other => watch(&mut waiter, id, other, read).await?,
+    };
+    if read.json {
+        output::json(&plan.json);
+    }
+    Ok(exit)
+}
+
+/// The loop of [`follow`]. It prints no JSON, because a command may follow several plans.
+pub async fn watch(
+    waiter: &mut Waiter<'_>,
+    id: &str,
+    mut attendant: Attendant<'_>,
+    read: &ReadArgs,
+) -> Result<(Received<PlanResponse>, Exit), CtlError> {
     let mut printed = Printed::default();
     let mut attended = None;
-    // The command of `--exec` needs the terminal for itself.
-    let can_ask = exec.is_none() && !read.json && std::io::stdin().is_terminal();
+    // Commands and prompts need the terminal for themselves.
+    let can_ask =
+        matches!(attendant, Attendant::Person) && !read.json && std::io::stdin().is_terminal();
     let mut confirmation = Confirmation::default();
     output::print_error(format!(
         "quorate: following plan {id}; it goes on if you interrupt this command"
@@ -49,11 +102,16 @@ pub async fn follow(
     unknown::warn(&plan);
     loop {
         let manual = plan.current().filter(|_| plan.state == PlanState::Waiting);
-        let exec_now = exec.zip(manual.filter(|(_, step)| is_restart(step)));
         if !read.json {
-            printed.update(&plan, manual.filter(|_| exec_now.is_none()));
+            printed.update(
+                &plan,
+                manual.filter(|(_, step)| attendant.leaves_to_person(step)),
+            );
         }
-        if let Some((script, (position, step))) = exec_now
+        if let Attendant::Runner(job, ssh) = &mut attendant {
+            Box::pin(job.attend(ssh, waiter, &plan)).await?;
+        } else if let (Attendant::Exec(script), Some((position, step))) = (&attendant, manual)
+            && is_restart(step)
             && attended != Some(position)
         {
             if step.claimed {
@@ -62,7 +120,9 @@ pub async fn follow(
                     cell(&step.member)
                 ));
                 attended = Some(position);
-            } else if let Some(position) = claim_and_restart(&mut waiter, id, script, read).await? {
+            } else if let Some(position) =
+                claim_and_restart(waiter, id, position + 1, script, read).await?
+            {
                 attended = Some(position);
             }
         }
@@ -72,21 +132,29 @@ pub async fn follow(
             confirmation.offer(waiter.client(), id, position + 1).await;
         }
         if let Some(exit) = exit_of(plan.state) {
-            read.print(&plan, |plan| print_state_after("plan ", plan));
-            print_how_to_continue(&plan, exec);
-            return Ok(exit);
+            if !read.json {
+                let mut shown = plan.value.clone();
+                if exit == Exit::Done
+                    && matches!(&attendant, Attendant::Runner(job, _) if job.has_refill())
+                {
+                    shown.next_steps.clear();
+                }
+                print_state_after("plan ", &shown);
+            }
+            print_how_to_continue(&plan, &attendant);
+            return Ok((plan, exit));
         }
         let goes_on = match question {
             Some(_) => waiter.pause_for_input().await,
             None => waiter.pause().await,
         };
         if !goes_on {
-            let command = match exec {
-                Some(_) => format!("resume {id} {}", exec_options(&plan)),
-                None => format!("show {id} --wait"),
+            let command = match attendant {
+                Attendant::Person => format!("quorate ctl plan show {id} --wait"),
+                _ => attendant.resume_command(&plan),
             };
             let text = format!(
-                "the plan has not ended within --timeout, and goes on. To follow it, run: quorate ctl plan {command}"
+                "the plan has not ended within --timeout, and goes on. To follow it, run: {command}"
             );
             return Err(CtlError::Ended(Exit::Failed, text));
         }
@@ -109,23 +177,15 @@ const fn exit_of(state: PlanState) -> Option<Exit> {
     }
 }
 
-fn exec_options(plan: &PlanResponse) -> String {
-    format!("--expect {} --exec COMMAND", cell(&plan.expected()))
-}
-
-fn print_how_to_continue(plan: &PlanResponse, exec: Option<&str>) {
+fn print_how_to_continue(plan: &PlanResponse, attendant: &Attendant<'_>) {
     let id = &plan.id;
-    let options = match exec {
-        Some(_) => exec_options(plan),
-        None => "--wait".to_owned(),
-    };
-    let resume = format!("quorate ctl plan resume {id} {options}");
+    let resume = attendant.resume_command(plan);
     if plan.state == PlanState::Paused {
         output::print_error(format!("quorate: to continue, run: {resume}"));
         output::print_error(format!(
             "quorate: to give up, run: quorate ctl plan cancel {id}"
         ));
-    } else if plan.state == PlanState::AwaitingApproval && exec.is_some() {
+    } else if plan.state == PlanState::AwaitingApproval && !matches!(attendant, Attendant::Person) {
         output::print_error(format!("quorate: after the approval, run: {resume}"));
     }
 }
@@ -134,13 +194,20 @@ fn print_how_to_continue(plan: &PlanResponse, exec: Option<&str>) {
 async fn claim_and_restart(
     waiter: &mut Waiter<'_>,
     id: &str,
+    step: usize,
     script: &str,
     read: &ReadArgs,
 ) -> Result<Option<usize>, CtlError> {
     let claim = ClaimPlan { id: id.to_owned() };
     let claimed = waiter
         .client()
-        .post(&claim, &DecisionRequest::default())
+        .post(
+            &claim,
+            &ClaimPlanRequest {
+                step: Some(step),
+                ..Default::default()
+            },
+        )
         .await;
     let plan = match claimed.map_err(CtlError::of_change) {
         Err(CtlError::Problem(problem)) if problem.status == 409 => return Ok(None),
@@ -252,7 +319,6 @@ impl Printed {
 /// because the plan can also be confirmed on its page, or stop.
 #[derive(Default)]
 struct Confirmation {
-    typed: Option<Receiver<String>>,
     /// The number of the step that the last question was about.
     asked: Option<usize>,
 }
@@ -260,8 +326,10 @@ struct Confirmation {
 impl Confirmation {
     /// Asks once for each step, and confirms the step if the user has answered since then.
     async fn offer(&mut self, client: &ApiClient, id: &str, step: usize) {
-        let typed = self.typed.get_or_insert_with(read_lines);
-        let lines: Vec<String> = typed.try_iter().collect();
+        // One reader for all plans that a command follows.
+        static TYPED: LazyLock<Mutex<Receiver<String>>> =
+            LazyLock::new(|| Mutex::new(read_lines()));
+        let lines: Vec<String> = TYPED.lock().try_iter().collect();
         // Lines from before the question are dropped: they were not meant for this step.
         if self.asked.replace(step) != Some(step) {
             output::print_error(format!(

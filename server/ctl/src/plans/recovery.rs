@@ -14,8 +14,10 @@ use reqwest::Body;
 use tokio_util::io::ReaderStream;
 
 use super::{
-    display::{print_recovery_options, print_runbook, step_text},
-    preview, submit, unknown,
+    display::{print_recovery_options, print_recovery_outline, print_runbook, step_text},
+    preview,
+    progress::Attendant,
+    submit, unknown,
 };
 use crate::{
     change::{self, ChangeArgs, ImmediateArgs},
@@ -23,6 +25,7 @@ use crate::{
     exit::Exit,
     output,
     preview::{Outline, ask},
+    runner::{Job, RunArgs, ssh::Ssh},
 };
 
 // Shared with `quorate recover`. No doc comment, because clap would show it as the help of both.
@@ -36,7 +39,10 @@ pub struct RecoveryArgs {
     /// ID of a snapshot, or `latest`
     #[arg(long, value_name = "ID|latest")]
     from_snapshot: Option<String>,
-    /// Address of a new machine for the snapshot (repeatable), or the new Raft address of the survivor
+    /// ID of the latest recovery: return to the data from before it. Needs the server
+    #[arg(long, value_name = "PLAN", conflicts_with_all = ["from", "from_snapshot"])]
+    undo: Option<String>,
+    /// Address of a new machine for the snapshot (repeatable), or the new Raft address of the survivor. With --undo: the name of a member that is back
     #[arg(long, value_name = "ADDRESS", num_args = 1..)]
     with: Vec<String>,
 }
@@ -46,6 +52,7 @@ impl RecoveryArgs {
         Goal::Recover {
             from: self.from.clone(),
             from_snapshot: self.from_snapshot.clone(),
+            undo: self.undo.clone(),
             with: self.with.clone(),
         }
     }
@@ -54,9 +61,18 @@ impl RecoveryArgs {
         self,
         client: &ApiClient,
         args: &ChangeArgs,
+        run: &RunArgs,
     ) -> Result<Exit, CtlError> {
+        let args = &ChangeArgs {
+            wait: args.wait || run.run,
+            ..args.clone()
+        };
         let cluster = self.cluster;
-        if !args.read.json && self.from.is_none() && self.from_snapshot.is_none() {
+        if !args.read.json
+            && self.from.is_none()
+            && self.from_snapshot.is_none()
+            && self.undo.is_none()
+        {
             let endpoint = GetRecoveryOptions {
                 name: cluster.clone(),
             };
@@ -68,13 +84,26 @@ impl RecoveryArgs {
         let goal = SubmitPlanRequest {
             from: self.from,
             from_snapshot: self.from_snapshot,
+            undo: self.undo,
             with: Some(self.with),
             ..SubmitPlanRequest::new(GoalName::Recover)
         };
         let preview = preview(client, cluster.clone(), &goal, args).await?;
         let outline = Outline::of_plan(&preview, step_text);
-        args.print_preview(&preview, &outline, print_runbook);
+        args.print_preview(&preview, &outline, |plan| {
+            if run.run {
+                print_recovery_outline(plan)
+            } else {
+                print_runbook(plan)
+            }
+        });
         unknown::warn(&preview);
+        let ssh = Ssh::from_environment();
+        let mut job = None;
+        if run.run && (args.dry_run || !outline.is_refused()) {
+            let admitted = Job::admit(client, &cluster, &goal, &preview, run).await?;
+            job.insert(admitted).check(&ssh, &args.into()).await?;
+        }
         // The preview for a healthy cluster contains a refusal, and is its runbook.
         if args.dry_run {
             return Ok(Exit::Done);
@@ -90,7 +119,10 @@ impl RecoveryArgs {
             output::print_error("quorate: that is not the cluster's name; nothing was changed");
             return Ok(Exit::Failed);
         }
-        submit(client, goal, &preview, args, None).await
+        let attendant = job
+            .as_mut()
+            .map_or(Attendant::Person, |job| Attendant::Runner(job, &ssh));
+        submit(client, goal, &preview, args, attendant).await
     }
 }
 
@@ -98,7 +130,7 @@ impl RecoveryArgs {
 pub struct UploadArgs {
     /// ID of the snapshot
     id: String,
-    /// The decrypted snapshot, from `quorate snapshot fetch`
+    /// The decrypted snapshot, from `quorate ctl download-snapshot`
     file: PathBuf,
     /// Only check that the snapshot and the file exist
     #[arg(long)]

@@ -15,7 +15,7 @@ pub fn warn(plan: &PlanResponse) {
     }
 }
 
-/// A claim takes whichever step is current when it arrives, so all remaining manual steps must be known.
+/// A rolling restart must not halt halfway at a step that this client cannot run.
 pub fn check_exec(plan: &PlanResponse) -> Result<(), CtlError> {
     if let Some(text) = goal_text(plan) {
         return Err(CtlError::Ended(Exit::Failed, text));

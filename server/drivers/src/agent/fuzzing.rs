@@ -9,7 +9,7 @@ use quorate_domain::{
     view::render,
 };
 use quorate_model::{
-    Action, ClusterName, HostCommands, Kind, MemberId, Observation, OpenWork, Registration,
+    Action, ClusterHosts, ClusterName, Kind, MemberId, Observation, OpenWork, Registration,
     Thresholds,
 };
 use url::Url;
@@ -44,7 +44,7 @@ pub fn evaluate(identity: &[u8], view: &[u8]) -> bool {
         read_only: false,
         ca_file: None,
         tls_server_name: None,
-        hosts: HostCommands::default(),
+        hosts: ClusterHosts::default(),
     };
     let now = quorate_clock::now();
     let memory = remember(

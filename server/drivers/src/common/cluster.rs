@@ -37,6 +37,8 @@ pub(crate) struct PolledState<M> {
     pub replacement: Replacement,
     /// Where voters were before a forced recovery. Unlike [`AddressBook::former`], never the recovered side.
     pub retired: Vec<Url>,
+    /// The IDs that recoveries have replaced.
+    pub earlier_ids: Vec<String>,
     /// The last leader.
     pub leader: Option<MemberId>,
     /// Addresses that answered the last poll.
@@ -58,6 +60,7 @@ impl<M> Cluster<M> {
             cluster_id: connection.cluster_id.clone(),
             replacement: Replacement::default(),
             retired: Vec::new(),
+            earlier_ids: Vec::new(),
             leader: None,
             answered: BTreeSet::new(),
             memory,

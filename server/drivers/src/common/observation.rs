@@ -165,7 +165,18 @@ fn notes<B: Backend>(backend: &B, poll: &Poll<'_, B>) -> Vec<Note> {
     let former = poll.state.address_book.former();
     let cluster_id = poll.state.address_book.former_cluster_id();
     let cluster_id = cluster_id.or(poll.state.cluster_id.as_deref());
-    notes.extend(former_voters(poll.responses, former, cluster_id));
+    for node in poll.responses {
+        // It may be from an earlier recovery. An emptied etcd member also founds a cluster with the first ID.
+        let earlier = node
+            .cluster_id
+            .as_ref()
+            .filter(|id| poll.state.earlier_ids.contains(id));
+        notes.extend(former_voters(
+            [node],
+            former,
+            earlier.map(String::as_str).or(cluster_id),
+        ));
+    }
     notes.extend(several_leaders(
         poll.responses.iter().filter_map(|node| claim(poll, node)),
     ));

@@ -59,6 +59,7 @@ impl<B: Backend> PolledDriver<B> {
         let mut state = self.backend.cluster().state();
         state.cluster_id = state.cluster_id.take().or(lineage.cluster_id.clone());
         state.retired = retired_urls(lineage);
+        state.earlier_ids.clone_from(&lineage.earlier_ids);
         let address_book = &mut state.address_book;
         let has_new_seeds = address_book.update_from(context);
         let has_new_former =

@@ -18,6 +18,8 @@ pub(super) struct PollState {
     pub seeds: Vec<Url>,
     /// Where members answered before Quorate was restarted.
     pub remembered: Vec<Url>,
+    /// The members before that restart. They identify the cluster until a membership is reported.
+    pub saved: BTreeMap<MemberId, Url>,
     pub address_rule: AddressRule,
     /// The last reported membership.
     pub membership: Option<Membership>,
@@ -57,8 +59,9 @@ impl PollState {
             .former
             .values()
             .chain(&self.former_voters)
-            .chain(&self.seeds)
+            // The first response decides which cluster this is, and a seed may be retired.
             .chain(remembered)
+            .chain(&self.seeds)
             .collect();
         let mut known: BTreeSet<Url> = targets.iter().map(|(url, _)| url.clone()).collect();
         for url in more {
@@ -78,10 +81,17 @@ impl PollState {
     /// to another cluster if its configuration has no member in common with the known one, by ID
     /// and address.
     pub fn is_own(&self, status: &RaftStatus) -> bool {
-        let Some(membership) = &self.membership else {
-            return true;
-        };
         let theirs = &status.configuration.members;
+        let Some(membership) = &self.membership else {
+            return self.saved.is_empty()
+                || theirs.is_empty()
+                || theirs.iter().any(|member| {
+                    let url = self.address_rule.of_address(&member.address);
+                    self.saved
+                        .iter()
+                        .any(|(id, at)| *id == member.id || Some(at) == url.as_ref())
+                });
+        };
         theirs.is_empty()
             || theirs.iter().any(|member| {
                 let known = membership.member(&member.id);
@@ -95,7 +105,9 @@ impl PollState {
         if self.membership.is_none() {
             self.membership = responses
                 .iter()
-                .find_map(|response| Some(response.cluster_status()?.configuration.clone()));
+                .filter_map(NodeResponse::cluster_status)
+                .find(|status| self.is_own(status))
+                .map(|status| status.configuration.clone());
         }
         let reported =
             membership_source(self, responses).map(|status| status.configuration.clone());
@@ -219,6 +231,7 @@ mod tests {
         PollState {
             seeds: vec!["http://a:1".parse().unwrap()],
             remembered: Vec::new(),
+            saved: BTreeMap::new(),
             address_rule: AddressRule::new(None, &[]),
             membership: None,
             former: BTreeMap::new(),

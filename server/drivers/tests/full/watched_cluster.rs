@@ -13,7 +13,7 @@ use quorate_domain::{
 };
 use quorate_driver_api::{Depth, Driver, PollContext};
 use quorate_model::{
-    ClusterName, ClusterView, HostCommands, Issue, IssueCode, Kind, OpenWork, Registration,
+    ClusterHosts, ClusterName, ClusterView, Issue, IssueCode, Kind, OpenWork, Registration,
     Thresholds, Verdict,
 };
 use quorate_test_base::wait;
@@ -46,7 +46,7 @@ impl WatchedCluster {
             read_only: false,
             ca_file: None,
             tls_server_name: None,
-            hosts: HostCommands::default(),
+            hosts: ClusterHosts::default(),
         };
         let state = ClusterState {
             registration,

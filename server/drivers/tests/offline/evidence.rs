@@ -7,7 +7,7 @@ use quorate_domain::{
     view::render,
 };
 use quorate_model::{
-    ClusterName, ClusterView, HostCommands, Note, Observation, OpenWork, Registration, Thresholds,
+    ClusterHosts, ClusterName, ClusterView, Note, Observation, OpenWork, Registration, Thresholds,
     Verdict,
 };
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ pub fn lasting_view(observation: &Observation) -> ClusterView {
         read_only: false,
         ca_file: None,
         tls_server_name: None,
-        hosts: HostCommands::default(),
+        hosts: ClusterHosts::default(),
     };
     let mut observation = observation.clone();
     let mut memory = Memory::default();

@@ -3,9 +3,9 @@
 use quorate_ctl::{output, output::TerminalLine};
 use quorate_domain::text::work_unreadable;
 use quorate_model::{Issue, IssueCode, Severity, UnreadableWork};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum CheckMark {
     Ok,
@@ -15,7 +15,7 @@ pub enum CheckMark {
     Failure,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, Deserialize)]
 pub struct CheckLine {
     pub result: CheckMark,
     /// The name of a cluster, or a key of the configuration.
@@ -26,7 +26,7 @@ pub struct CheckLine {
     next_steps: Vec<Advice>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, Deserialize)]
 struct Advice {
     text: String,
     command: Option<String>,
@@ -102,6 +102,14 @@ impl CheckLine {
             text: text.to_owned(),
             command: None,
         }));
+        self
+    }
+
+    pub fn with_command(mut self, text: &str, command: String) -> Self {
+        self.next_steps.push(Advice {
+            text: text.to_owned(),
+            command: Some(command),
+        });
         self
     }
 

@@ -51,7 +51,15 @@ impl Block<'_> {
         for key in login {
             text += &line(key);
         }
+        // Only a comment: the API of a cluster does not show how it is installed.
+        if self.suggests_systemd() {
+            text += "\n#[clusters.hosts]\n#deployment = \"systemd\"\n";
+        }
         text
+    }
+
+    pub fn suggests_systemd(&self) -> bool {
+        self.kind.packaged_unit().is_some() && !self.options.read_only
     }
 
     /// A configuration with only this cluster, read from the same text that the user gets. It takes
@@ -185,6 +193,17 @@ mod tests {
         );
         let edited = parse(&block.to_toml().replace("#join_allowed", "join_allowed")).unwrap();
         assert_eq!(edited.clusters[0].join_allowed, block.suggested_rules);
+    }
+
+    #[test]
+    fn suggested_deployment_is_valid_without_comment_signs() {
+        let options = parsed("https://a:1 --login kubernetes --role quorate --jwt-file /k");
+        let edited = parse(&block(&options).to_toml().replace('#', "")).unwrap();
+        let unit = "openbao".to_owned();
+        assert_eq!(
+            edited.clusters[0].registration.hosts.deployment,
+            quorate_model::Deployment::Systemd { unit }
+        );
     }
 
     #[test]

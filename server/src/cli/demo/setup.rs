@@ -11,8 +11,8 @@ use quorate_demo::supervisor::{self, ANY_SPARE, Request};
 use quorate_domain::text::quoted;
 use quorate_drivers::ConnectionSettings;
 use quorate_model::{
-    ClusterName, ClusterSelector, HostCommands, KeepRule, Kind, Policy, PolicyMode, Registration,
-    Secret, Thresholds,
+    ClusterHosts, ClusterName, ClusterSelector, CommandTemplates, Deployment, KeepRule, Kind,
+    Policy, PolicyMode, Registration, Secret, Thresholds,
 };
 use tokio::time::{sleep, timeout};
 use url::Url;
@@ -85,12 +85,15 @@ fn cluster_setup(cluster: &supervisor::Demo, requests: &Path) -> anyhow::Result<
                 pause_after_repair_ms: 0,
                 ..Policy::new(PolicyMode::Propose)
             }),
-            hosts: HostCommands {
-                stop: Some(request_command(requests, Request::Stop, "{name}")),
-                start: Some(request_command(requests, Request::Start, "{name}")),
-                join: Some(request_command(requests, Request::Start, ANY_SPARE)),
-                data_dir: Some(format!("{}/{{name}}", cluster.folder().display())),
-                ..HostCommands::default()
+            hosts: ClusterHosts {
+                deployment: Deployment::Custom(CommandTemplates {
+                    stop: Some(request_command(requests, Request::Stop, "{name}")),
+                    start: Some(request_command(requests, Request::Start, "{name}")),
+                    join: Some(request_command(requests, Request::Start, ANY_SPARE)),
+                    data_dir: Some(format!("{}/{{name}}", cluster.folder().display())),
+                    recover: None,
+                }),
+                ..ClusterHosts::default()
             },
         },
         driver: quorate_drivers::connect(connection)?,

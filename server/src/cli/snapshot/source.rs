@@ -208,6 +208,7 @@ pub async fn restorable(
             at: manifest.at,
             index: manifest.index,
             sha256: manifest.content.sha256,
+            size_bytes: manifest.content.bytes,
             origin: manifest.origin,
             is_encrypted: manifest.encrypted.is_some(),
             test: None,

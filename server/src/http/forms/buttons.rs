@@ -131,7 +131,7 @@ pub async fn end_maintenance(
     let end = MaintenanceEnd {
         confirm: form.how == EndButton::Confirm,
         force: form.how == EndButton::Force,
-        boot_id: None,
+        ..MaintenanceEnd::default()
     };
     let ended = console.control.maintenance.end(&operator, &id, end).await;
     Ok(match ended {

@@ -5,10 +5,10 @@ use std::io;
 use futures::TryStreamExt as _;
 use quorate_api::endpoints::{
     ApprovePlan, CancelPlan, ClaimPlan, ConfirmPlan, DenyPlan, GetPlan, GetRecoveryOptions,
-    ListPlans, PausePlan, ResumePlan, SubmitPlan, UploadSnapshot,
+    ListPlans, PausePlan, ReportTask, ResumePlan, SubmitPlan, UploadSnapshot,
 };
 use quorate_control::Decision;
-use quorate_model::PlanRequest;
+use quorate_model::{PlanRequest, StepClaim, TaskReport};
 
 use super::call::{RestCall, RestResult, all, dry_run, json, page, raw, uninterrupted};
 use crate::http::guards::oversize;
@@ -109,12 +109,36 @@ pub(super) async fn confirm(mut call: RestCall<ConfirmPlan>) -> RestResult<Confi
 }
 
 pub(super) async fn claim(mut call: RestCall<ClaimPlan>) -> RestResult<ClaimPlan> {
-    let decision = call.decision().await?;
+    let body = call.body().await?;
+    let decision = Decision {
+        reason: body.reason.unwrap_or_default(),
+        digest: body.digest,
+    };
+    let step = StepClaim {
+        step: body.step,
+        take_over: body.take_over.unwrap_or_default(),
+        boot_id: body.boot_id,
+    };
     let claim = async move {
         let plans = &call.console.control.plans;
-        plans.claim(&call.operator, &call.path.id, &decision).await
+        plans
+            .claim(&call.operator, &call.path.id, step, &decision)
+            .await
     };
     Ok(json(uninterrupted(claim).await?))
+}
+
+pub(super) async fn report(mut call: RestCall<ReportTask>) -> RestResult<ReportTask> {
+    let body = call.body().await?;
+    let report = TaskReport {
+        step: body.step,
+        part: body.part,
+        result: body.result,
+    };
+    let plans = &call.console.control.plans;
+    Ok(json(
+        plans.report(&call.operator, &call.path.id, report).await?,
+    ))
 }
 
 pub(super) async fn approve(mut call: RestCall<ApprovePlan>) -> RestResult<ApprovePlan> {

@@ -7,7 +7,7 @@ use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_driver_api::Driver;
 use quorate_drivers::ConnectionSettings;
 use quorate_model::{
-    AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
+    AccessRole, ClusterHosts, ClusterName, Kind, Registration, Secret, Thresholds,
 };
 use quorate_test_base::wait;
 use serde_json::{Value, json};
@@ -80,7 +80,7 @@ impl Console {
                 tls_server_name: None,
                 config_file: None,
                 policy: None,
-                hosts: HostCommands::default(),
+                hosts: ClusterHosts::default(),
             },
             driver,
             polling: PollIntervals::default(),

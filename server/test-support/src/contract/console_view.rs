@@ -5,7 +5,7 @@ use quorate_domain::{
     preflight, view,
 };
 use quorate_model::{
-    Action, Check, ClusterName, ClusterView, HostCommands, Level, Observation, OpenWork,
+    Action, Check, ClusterHosts, ClusterName, ClusterView, Level, Observation, OpenWork,
     ReasonCode, Registration, Thresholds,
 };
 
@@ -39,7 +39,7 @@ fn state_of(observation: &Observation) -> ClusterState {
         tls_server_name: None,
         config_file: None,
         policy: None,
-        hosts: HostCommands::default(),
+        hosts: ClusterHosts::default(),
     };
     ClusterState {
         registration,

@@ -1,5 +1,7 @@
 //! The keys for maintenance and plans.
 
+use quorate_model::Deployment;
+
 use super::*;
 
 fn cluster(kind: &str, lines: &str) -> String {
@@ -11,10 +13,36 @@ fn explicit_keys_replace_those_of_kubeadm() {
     let start = "start-etcd {name} ${HOME} '{{.ID}}' && { true; }";
     let lines = format!("[clusters.hosts]\ndeployment = \"kubeadm\"\nstart = \"{start}\"");
     let configuration = Configuration::parse(&cluster("etcd", &lines), []).unwrap();
-    let hosts = &configuration.clusters[0].registration.hosts;
+    let Deployment::Custom(hosts) = &configuration.clusters[0].registration.hosts.deployment else {
+        panic!("kubeadm is a set of templates")
+    };
     assert_eq!(hosts.start.as_deref(), Some(start));
     assert_eq!(hosts.data_dir.as_deref(), Some("/var/lib/etcd"));
     assert!(hosts.stop.as_ref().unwrap().contains("manifests/etcd.yaml"));
+}
+
+#[test]
+fn systemd_defaults_to_the_unit_of_the_package() {
+    for (kind, line, unit) in [
+        ("etcd", "", "etcd"),
+        ("openbao", "", "openbao"),
+        ("vault", "", "vault"),
+        (
+            "etcd",
+            "hosts.unit = \"etcd@events.service\"",
+            "etcd@events",
+        ),
+    ] {
+        let text = cluster(kind, &format!("hosts.deployment = \"systemd\"\n{line}"));
+        let configuration = Configuration::parse(&text, []).unwrap();
+        let unit = unit.to_owned();
+        assert_eq!(
+            configuration.clusters[0].registration.hosts.deployment,
+            Deployment::Systemd { unit }
+        );
+    }
+    let found = errors(&cluster("raftadmin", "hosts.deployment = \"systemd\""));
+    assert!(found.concat().contains("cannot inspect"), "{found:?}");
 }
 
 #[test]
@@ -38,7 +66,19 @@ fn invalid_keys_name_the_expected_value() {
         ),
         (
             "hosts.deployment = \"helm\"",
-            "hosts.deployment: expected \"custom\" or \"kubeadm\"; found \"helm\"",
+            "hosts.deployment: expected \"systemd\", \"kubeadm\" or \"custom\"; found \"helm\"",
+        ),
+        (
+            "hosts.unit = \"bao\"",
+            "hosts.unit: needs deployment = \"systemd\"",
+        ),
+        (
+            "hosts = { deployment = \"systemd\", unit = \"bao*\" }",
+            "hosts.unit: expected the name of a service: letters, digits and -_.@",
+        ),
+        (
+            "hosts = { deployment = \"systemd\", stop = \"true\" }",
+            "hosts.stop: not used with deployment = \"systemd\"; remove it",
         ),
         (
             "hosts.start = \"bao server {options}\"",

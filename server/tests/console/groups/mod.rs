@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, time::Duration};
 use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{
-    AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
+    AccessRole, ClusterHosts, ClusterName, Kind, Registration, Secret, Thresholds,
 };
 use quorate_test_base::wait;
 use quorate_test_console::console::{Events, Running};
@@ -34,7 +34,7 @@ fn setup(seed: String) -> ClusterSetup {
             tls_server_name: None,
             config_file: None,
             policy: None,
-            hosts: HostCommands::default(),
+            hosts: ClusterHosts::default(),
         },
         driver: connect(connection).unwrap(),
         seeds: Vec::new(),

@@ -11,7 +11,7 @@ use axum::http::HeaderMap;
 use quorate_control::{ClusterSetup, PollIntervals};
 use quorate_drivers::ConnectionSettings;
 use quorate_model::{
-    AccessRole, ClusterName, HostCommands, Kind, Registration, Secret, Thresholds,
+    AccessRole, ClusterHosts, ClusterName, Kind, Registration, Secret, Thresholds,
 };
 use quorate_test_base::wait;
 use quorate_test_console::console::{Running, cookie, json as body_of};
@@ -306,7 +306,7 @@ fn member(seed: String) -> ClusterSetup {
             tls_server_name: None,
             config_file: None,
             policy: None,
-            hosts: HostCommands::default(),
+            hosts: ClusterHosts::default(),
         },
         driver: quorate_drivers::connect(connection).unwrap(),
         seeds: Vec::new(),

@@ -6,7 +6,7 @@ use quorate_test_support::{
     etcd::{self, Restore},
     openbao::Cluster,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{first_is, is_ok, usual_shape};
 
@@ -100,4 +100,57 @@ async fn check_without_quorum_advises_unsealing() {
     assert_eq!(exit, 1, "{output}");
     assert!(output.contains("operator unseal"), "{output}");
     assert!(!output.contains("api_address_pattern"), "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cluster_is_found_after_its_only_seed_retires() {
+    let (mut cluster, mut program, configuration) = watched_etcd().await;
+    cluster.accepts_changes().await;
+    let id = u64::from_str_radix(&cluster.id("n1"), 16).unwrap();
+    cluster.node_mut("n1").process.kill();
+    cluster
+        .until("n1 is removed", 60, async |cluster| {
+            cluster
+                .call(
+                    "n2",
+                    "cluster/member/remove",
+                    json!({ "ID": id.to_string() }),
+                )
+                .await;
+            cluster.members("n2").await.len() == 2
+        })
+        .await;
+    let has_the_others =
+        |view: &Value| view["quorum"]["voters"] == 2 && view["quorum"]["participating"] == 2;
+    program
+        .wait_for_view("kv", "the removal", has_the_others)
+        .await;
+    program.configure(&configuration).await;
+    program
+        .wait_for_view("kv", "n2 and n3", has_the_others)
+        .await;
+    let (exit, output) = program.check().await;
+    assert_eq!(exit, 0, "{output}");
+    assert!(output.contains("warn  kv  seed-not-member"), "{output}");
+    assert!(output.contains("authentication-off"), "{output}");
+
+    program.stop().await;
+    cluster.rename("n1", "other");
+    let etcd::Node { peer, client, .. } = cluster.node("other");
+    let alone = format!(
+        "etcd --name other --initial-cluster other={peer} --listen-peer-urls {peer} \
+         --initial-advertise-peer-urls {peer} --advertise-client-urls {client}"
+    );
+    cluster.start_manually("other", &alone);
+    cluster
+        .until("another cluster runs", 30, async |cluster| {
+            cluster.status("other").await.is_some()
+        })
+        .await;
+    program.configure(&configuration).await;
+    program
+        .wait_for_view("kv", "n2 and n3", has_the_others)
+        .await;
+    let output = assert_check_fails(&program, "two-clusters").await;
+    assert_eq!(output.matches("member-reached").count(), 2, "{output}");
 }

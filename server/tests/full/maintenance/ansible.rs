@@ -28,10 +28,12 @@ fn playbook(program: &Program, caller: &Caller, hosts: &str, script: &str) -> Co
     let script = format!("set -e; {script}; echo after > \"$0.boot\"");
     let tasks = json!([{ "ansible.builtin.command": { "argv": ["sh", "-c", script, file] } }]);
     fs::write(program.path("reboot.yml"), tasks.to_string()).unwrap();
+    // A host with the ID `queued` reboots once before its real reboot.
+    let early = json!([{ "ansible.builtin.shell": "sed -i s/queued/before/ \"$BOOT_ID\"" }]);
+    fs::write(program.path("before.yml"), early.to_string()).unwrap();
     // All hosts are this machine, which does not reboot. So each reads its boot ID from a file of its own.
-    // A host with the ID `queued` reboots right after that was read.
     let cat = r#"case $1 in
-        */boot_id) /bin/cat "$BOOT_ID"; sed -i s/queued/before/ "$BOOT_ID";;
+        */boot_id) /bin/cat "$BOOT_ID";;
         *) exec /bin/cat "$@";;
     esac"#;
     write_script(&program.path("cat"), cat);
@@ -51,6 +53,7 @@ fn playbook(program: &Program, caller: &Caller, hosts: &str, script: &str) -> Co
         "quorate_hosts": hosts,
         "quorate_program": QUORATE,
         "quorate_reboot_tasks": program.path("reboot.yml"),
+        "quorate_before_tasks": program.path("before.yml"),
         "ansible_connection": "local",
     });
     let installed = tools::path("ansible");

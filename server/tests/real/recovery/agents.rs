@@ -107,7 +107,7 @@ async fn former_voter_is_reported_while_it_runs(mut admin: Administrator<Dragonb
     admin
         .site
         .hooks
-        .run(&format!("mv {data}.before-recovery.*/* {data}"))
+        .run(&format!("mv {data}/.quorate/*/former/* {data}"))
         .await;
     // Its agent starts no replica that another host reports as removed. So it starts first, as after a power cut.
     let survivor = admin.plan["recovery"]["members"][0]["name"]

@@ -109,7 +109,7 @@ fn then_add_again(status: &ClusterStatus<'_>) -> NextStep {
 fn join(status: &ClusterStatus<'_>, text: String) -> NextStep {
     let texts = text::of_backend(status.observation.kind);
     NextStep {
-        command: leader_endpoint(status).and_then(|leader| texts.join_command(leader, None)),
+        command: leader_endpoint(status).and_then(|leader| texts.join_command(leader)),
         ..NextStep::manual(text)
     }
 }
@@ -187,7 +187,11 @@ pub(super) fn reconnect(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -
 pub(super) fn start(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Vec<NextStep> {
     let members: Vec<_> = status.members.iter().map(|member| member.member).collect();
     let address = &member.member.address;
-    let start = text::of_backend(status.observation.kind).start_step(&members, address);
+    let start = text::of_backend(status.observation.kind).start_step(
+        &members,
+        member.member,
+        status.registration,
+    );
     let remove = status
         .quorum
         .holds()

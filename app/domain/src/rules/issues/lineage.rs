@@ -2,7 +2,7 @@
 
 use quorate_model::{Hazard, Issue, IssueCode, Member, Note, Severity};
 
-use super::{advice, issue};
+use super::{advice, issue, retired};
 use crate::{
     rules::observe::{
         lineage::{member_at, sides},
@@ -27,7 +27,14 @@ pub(super) fn lineage_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>)
         );
         // The known cluster is intact, so its snapshots continue.
         found.push(split.with_hazard(Some(Hazard::OldVoter), Vec::new()));
-    } else if let Some(other) = other_history(status) {
+    } else if let Some(mut other) = other_history(status) {
+        for node in running_former_voters(status, Some(true)) {
+            other.next_steps.push(retired::keep_off(
+                status,
+                node,
+                text::stop_former_side(&node.name),
+            ));
+        }
         // Their advice would connect the sides, or restart members of the wrong one.
         // Only the recovered side is known to be safe to repair.
         let recovery = status.memory.lineage.recovery.as_ref();
@@ -64,6 +71,7 @@ pub(super) fn lineage_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>)
     if status.memory.lineage.former_cluster_id().is_some() {
         with_data.append(&mut sealed);
     }
+    retired::explain_second_cluster(status, &with_data, found);
     if !with_data.is_empty() || !sealed.is_empty() {
         let is_repeated = |issue: &Issue| {
             let is_about = |former: &&Member| issue.member.as_ref() == Some(&former.id);
@@ -71,7 +79,11 @@ pub(super) fn lineage_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>)
             issue.code == IssueCode::RemovedStillRunning && running.any(is_about)
         };
         found.retain(|issue| !is_repeated(issue));
-        let statement = text::former_voters_running(&names(with_data), &names(sealed));
+        let nodes = [with_data.as_slice(), &sealed].concat();
+        let mut statement = text::former_voters_running(&names(with_data), &names(sealed));
+        for (step, node) in statement.next_steps.iter_mut().zip(nodes) {
+            *step = retired::keep_off(status, node, step.text.clone());
+        }
         found.push(
             critical(IssueCode::FormerVoterRunning, statement)
                 .with_hazard(Some(hazard), Vec::new()),

@@ -4,7 +4,7 @@ use quorate_model::{Hazard, Issue, IssueCode, MemberId, NextStep, Note, Severity
 
 use super::{
     access::{causes_of_silence, expiry_severity, is_certificate_ending},
-    advice, issue, issue_key,
+    advice, issue, issue_key, retired,
 };
 use crate::{rules::observe::status::ClusterStatus, text};
 
@@ -33,6 +33,9 @@ pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut V
                 Severity::Warning,
                 text::removed_still_running(member.as_str(), address),
             );
+            for step in &mut new_issue.next_steps {
+                *step = retired::keep_removed_off(status, member, address, step.text.clone());
+            }
             new_issue.member = Some(member.clone());
             if let Some(since) = status
                 .memory

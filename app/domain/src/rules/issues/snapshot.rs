@@ -21,7 +21,14 @@ pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>
         }
     }
     if let Some(failure) = &snapshots.failure {
-        let statement = text::snapshot_fails(failure, take());
+        let steps = if snapshots.is_copy_retried {
+            vec![text::repair_storage(
+                status.registration.config_file.as_deref(),
+            )]
+        } else {
+            take()
+        };
+        let statement = text::snapshot_fails(failure, steps);
         add(IssueCode::SnapshotFails, statement);
     }
     if snapshots.lost > 0 {

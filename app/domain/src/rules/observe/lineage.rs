@@ -19,6 +19,9 @@ const FIGURES_SETTLE_MS: u64 = 3_000;
 /// How long the addresses of former voters are polled, in milliseconds.
 const FORMER_VOTERS_POLLED_MS: u64 = 7 * 24 * 3_600_000;
 
+/// The limit of [`Lineage::retired`].
+const MOST_RETIRED: usize = 16;
+
 impl Lineage {
     /// The history after an administrator has accepted the cluster as it is. Nodes that were left behind
     /// stay dangerous, unless the cluster `has_new_id`.
@@ -27,6 +30,7 @@ impl Lineage {
         let mut next = Self::default();
         if !has_new_id {
             (next.abandoned, next.earlier_ids) = (self.abandoned, self.earlier_ids);
+            next.retired = self.retired;
             match self.recovery {
                 Some(recovery) if recovery.is_reversed => {
                     next.abandoned
@@ -47,6 +51,8 @@ impl Lineage {
             .filter(|known| id.as_ref().is_some_and(|id| id != known));
         let mut earlier_ids = self.earlier_ids;
         earlier_ids.extend(replaced_id.clone());
+        // An undo returns to an earlier ID.
+        earlier_ids.retain(|earlier| id.as_ref() != Some(earlier));
         let voters = retired.iter().filter(|member| member.role.votes());
         let recovery = ForcedRecovery {
             at: now,
@@ -55,13 +61,48 @@ impl Lineage {
             is_reversed: false,
             groups: None,
         };
-        Self {
+        let mut next = Self {
             cluster_id: id,
             recovery: Some(recovery).filter(|recovery| !recovery.former_voters.is_empty()),
             accepted_at: Some(now),
             earlier_ids,
+            retired: self.retired,
             ..Self::default()
-        }
+        };
+        next.retire(retired);
+        next
+    }
+
+    fn retire(&mut self, nodes: &[Member]) {
+        self.retired.retain(|known| {
+            nodes
+                .iter()
+                .all(|node| node.api_address != known.api_address)
+        });
+        self.retired.splice(0..0, nodes.iter().cloned());
+        self.retired.truncate(MOST_RETIRED);
+    }
+
+    /// `retired`, and the voters that earlier recoveries have dropped, unless they are at `adopted` addresses.
+    #[must_use]
+    pub fn with_former_voters(&self, retired: &[Member], adopted: &[String]) -> Vec<Member> {
+        let recovery = self
+            .recovery
+            .iter()
+            .filter(|recovery| recovery.groups.is_none());
+        let earlier = recovery
+            .flat_map(|recovery| &recovery.former_voters)
+            .filter(|voter| {
+                voter
+                    .api_address
+                    .as_ref()
+                    .is_some_and(|address| !adopted.contains(address))
+                    && retired
+                        .iter()
+                        .all(|node| node.api_address != voter.api_address)
+                    && self.voters.iter().all(|known| known.id != voter.id)
+            });
+        retired.iter().chain(earlier).cloned().collect()
     }
 
     /// For a program: adds the recovery of one of its groups.
@@ -224,6 +265,12 @@ impl Lineage {
         let before = std::mem::replace(&mut self.voters, membership.voters().cloned().collect());
         let needed = majority(u32::try_from(before.len()).unwrap_or(u32::MAX));
         let mut former: Vec<Member> = before.into_iter().filter(has_left).collect();
+        self.retire(&former);
+        self.retired.retain(|node| {
+            membership.members.iter().all(|member| {
+                member.address != node.address && member.api_address != node.api_address
+            })
+        });
         let is_majority = u32::try_from(former.len()).is_ok_and(|left| left >= needed.max(1));
         if let Some(recovery) = &mut self.recovery {
             recovery.former_voters.retain(has_left);

@@ -22,18 +22,23 @@ mod comparison;
 mod draft;
 mod evidence;
 mod executor;
+mod machines;
 mod membership;
 mod progress;
 pub mod recovery;
 mod reshape;
 mod rolling;
+mod task_digest;
+pub(crate) mod tasks;
 mod way_out;
 
 pub use comparison::has_other_members;
 use draft::Draft;
 pub use evidence::{StepChange, StepEvidence};
-pub use executor::{Next, Work, next, within_time};
+pub use executor::{Next, Work, contradiction, next, within_time};
 pub use progress::{advance, end, resume, stop_outcome, summary};
+pub use task_digest::task_digest;
+use task_digest::with_digest;
 
 /// What a plan is made for.
 #[derive(Clone, Copy, Debug)]
@@ -161,6 +166,7 @@ fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<P
     let Some(weakest) = weakest.filter(|draft| !draft.steps.is_empty()) else {
         return Err(refusal(ReasonCode::NothingToDo, text::nothing_to_do()));
     };
+    let registration = weakest.registration;
     let lowest_tolerance = weakest.lowest;
     let before = picture(weakest.origin, weakest.origin);
     let after = picture(&weakest.view, weakest.origin);
@@ -183,24 +189,25 @@ fn assemble(goal: &Goal, view: &ClusterView, drafts: Vec<Draft<'_>>) -> Result<P
             }
         }
     }
-    let mut notes = text::plan_notes(goal, view, &steps);
+    let mut notes = text::plan_notes(goal, view, registration, &steps);
     let unchecked = checks.extract_if(.., |check: &mut Check| check.code == ReasonCode::NotChecked);
     notes.extend(unchecked.map(|check| check.text).max_by_key(String::len));
-    Ok(Plan {
+    Ok(with_digest(Plan {
         notes,
-        digest: digest(view, goal, &steps, &(&membership, lowest_tolerance)),
+        digest_basis: digest_basis(view, goal, &steps, &(&membership, lowest_tolerance)),
         checks,
         before,
         after,
         lowest_tolerance,
         membership,
         ..proposed(goal, view, steps)
-    })
+    }))
 }
 
 fn assemble_recovery(
     goal: &Goal,
     view: &ClusterView,
+    registration: &Registration,
     steps: Vec<PlanStep>,
     recovery: Recovery,
 ) -> Plan {
@@ -228,20 +235,23 @@ fn assemble_recovery(
         members: members.collect(),
         leader: None,
     };
-    let scripts: Vec<_> = steps
-        .iter()
-        .map(|step| (&step.host, &step.command))
-        .collect();
-    Plan {
-        digest: digest(view, goal, &steps, &(&recovery.members, scripts)),
+    // Not the scripts: an inspection changes them.
+    let tasks: Vec<_> = steps.iter().map(|step| &step.machine_task).collect();
+    with_digest(Plan {
+        digest_basis: digest_basis(
+            view,
+            goal,
+            &steps,
+            &(&recovery.members, tasks, &registration.hosts.deployment),
+        ),
         after,
         recovery: Some(Box::new(recovery)),
         ..proposed(goal, view, steps)
-    }
+    })
 }
 
 /// `result`: what else an approval is given for.
-fn digest(
+fn digest_basis(
     view: &ClusterView,
     goal: &Goal,
     steps: &[PlanStep],
@@ -274,6 +284,7 @@ fn proposed(goal: &Goal, view: &ClusterView, steps: Vec<PlanStep>) -> Plan {
         notes: Vec::new(),
         steps,
         digest: String::new(),
+        digest_basis: String::new(),
         checks: Vec::new(),
         before: picture(view, view),
         after: picture(view, view),
@@ -329,7 +340,8 @@ fn verbs_of<'a>(steps: impl Iterator<Item = &'a PlanStep>) -> Vec<Verb> {
                 ..
             } => &[Verb::Disarm],
             Task::Recover { .. } => &[Verb::Recover],
-            Task::StartNode { .. }
+            Task::Check
+            | Task::StartNode { .. }
             | Task::StartMember { .. }
             | Task::AwaitSync { .. }
             | Task::StopNode

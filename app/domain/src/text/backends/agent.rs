@@ -2,8 +2,6 @@
 
 use quorate_model::ClusterView;
 
-use crate::text::{Reported, Script, quoted};
-
 pub(super) struct Agent;
 
 impl super::BackendTexts for Agent {
@@ -18,33 +16,5 @@ impl super::BackendTexts for Agent {
                 "No member reports a command for offline recovery, and [clusters.hosts] has no recover, so Quorate has no plan for this {backend} cluster. The agents for hashicorp/raft and Dragonboat have a function for it: see docs/recovery.md."
             ),
         }
-    }
-
-    fn rewrite(&self, script: &mut Script<'_>) -> (String, String) {
-        let facts = script.facts;
-        let name = script.name();
-        let mut words = vec![
-            script.recover_command(),
-            format!("--recovery-id {}", facts.token),
-        ];
-        words.extend(
-            facts
-                .snapshot_file()
-                .map(|file| format!("--snapshot {}", quoted(&file))),
-        );
-        // The name of a group may have slashes.
-        let groups = facts.groups.iter();
-        words.extend(groups.map(|group| format!("--group {}", Reported::address(group))));
-        script
-            .check_snapshot()
-            .stop_again()
-            .note_owner()
-            .copy_data();
-        script.line(words.join(" ")).restore_owner().start();
-        (
-            format!("Copy the data of {name}, make it the only voter, and start it"),
-            "The command in the middle is the program's own for offline recovery: recover under [clusters.hosts]."
-                .to_owned(),
-        )
     }
 }

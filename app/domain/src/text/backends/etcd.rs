@@ -3,14 +3,13 @@
 //! A recovery builds a member from a snapshot or from its own database. It never uses
 //! `--force-new-cluster`: that keeps the IDs, so former members are not kept out, and it fails on a learner.
 
+use quorate_deployments::{Reported, Target, etcd_options, listen_url, quoted, script};
 use quorate_model::{
-    Action, ClusterView, ETCD_CLIENT_PORT, Member, MemberId, MemberView, NextStep, PeerAddress,
-    Release, Role,
+    Action, ClusterView, Deployment, ETCD_CLIENT_PORT, MachineAction, MachineTask, Member,
+    MemberId, MemberView, NextStep, PeerAddress, Registration, Release, Role, TaskMember, TaskPeer,
 };
 
-use crate::text::{
-    HostTemplates, PLACEHOLDER, RecoveryFacts, Reported, Script, StartOptions, command::quoted,
-};
+use crate::text::RecoveryFacts;
 
 pub(super) struct Etcd;
 
@@ -33,33 +32,14 @@ impl super::BackendTexts for Etcd {
         }
     }
 
-    fn new_member(
+    fn join_task(
         &self,
         view: &ClusterView,
         address: &str,
         name: Option<&str>,
-        data_dir: Option<&str>,
-    ) -> Option<super::NewMemberStart> {
+    ) -> Option<MachineTask> {
         let peers: Vec<Peer<'_>> = view.members.iter().map(Peer::from).collect();
-        let others = others(&peers, address);
-        let host = first_url(address);
-        let name = name.map_or_else(|| new_name(&others, host), str::to_owned);
-        let options = start_options(&name, &others, address);
-        let command = format!("etcd {}", options.join(" "));
-        let listen = Reported::address(&listen_url(&client_url(&others, address)));
-        let data_dir = data_dir.map(|template| {
-            let path =
-                HostTemplates::new(&name, PeerAddress::host_of(address)).fill(Some(template), None);
-            let path = path.unwrap_or_else(|| format!("{PLACEHOLDER}DATA_DIRECTORY"));
-            format!(" --data-dir {}", quoted(&path))
-        });
-        let data_dir = data_dir.unwrap_or_default();
-        Some(super::NewMemberStart {
-            options,
-            command: format!("{command} --listen-client-urls {listen}{data_dir}"),
-            explanation: "Keep the other options of the members, such as their certificates, and their other addresses in --listen-client-urls.".to_owned(),
-            name,
-        })
+        Some(join_task("", &peers, address, name))
     }
 
     fn new_machines<'a>(
@@ -90,10 +70,6 @@ impl super::BackendTexts for Etcd {
         (address.starts_with("http://") || address.starts_with("https://")).then_some(address)
     }
 
-    fn recovery_tool(&self, facts: &RecoveryFacts<'_>) -> Option<&'static str> {
-        Some(restore_tool(facts))
-    }
-
     fn downgrade_command(&self, version: Option<&str>) -> Option<String> {
         Some(match version {
             Some(version) => format!("etcdctl downgrade enable {}", quoted(version)),
@@ -120,18 +96,32 @@ impl super::BackendTexts for Etcd {
         can_bump_revision(version)
     }
 
-    fn rewrite(&self, script: &mut Script<'_>) -> (String, String) {
-        restore(script)
-    }
-
     fn recovery_notes(&self, facts: &RecoveryFacts<'_>) -> Vec<String> {
         vec![clients_note(facts)]
     }
 
-    fn start_step(&self, members: &[&Member], address: &str) -> Option<NextStep> {
+    fn start_step(
+        &self,
+        members: &[&Member],
+        new: &Member,
+        registration: &Registration,
+    ) -> Option<NextStep> {
         let peers: Vec<Peer<'_>> = members.iter().copied().map(Peer::from).collect();
-        let command = start_command(&peers, address);
-        Some(NextStep::command(start_member(&peers, address), command))
+        let task = join_task(new.id.as_str(), &peers, &new.address, None);
+        Some(match registration.hosts.deployment {
+            Deployment::Custom(_) => {
+                NextStep::command(start_member(&peers, &new.address), etcd_options(&task))
+            }
+            Deployment::Systemd { .. } => {
+                let script = script(&task, &Target::of(registration));
+                let text = format!(
+                    "Run this on {}. It moves old data aside, writes the member's settings, and starts etcd. {}",
+                    task.member.host,
+                    script.hint().trim()
+                );
+                NextStep::command(text.trim_end(), script.paste())
+            }
+        })
     }
 }
 
@@ -171,7 +161,8 @@ fn new_member(view: &ClusterView, address: &str) -> Vec<String> {
     let start = start_member(&peers, address);
     vec![
         format!("Start the new member after you have added it, not before. {start}"),
-        start_command(&peers, address),
+        etcd_options(&join_task("", &peers, address, None)),
+        "Do not pass these options to a packaged service. With deployment = \"systemd\" under [clusters.hosts], the new member's issue has a script that sets them.".to_owned(),
     ]
 }
 
@@ -221,36 +212,34 @@ fn client_url(others: &[Peer<'_>], address: &str) -> String {
     format!("{scheme}://{host}:{port}")
 }
 
-/// The options that change for the member at `address`, as a command for a POSIX shell. `peers` may
-/// contain that member. Options that etcd does not report are left out: a guessed data directory or
-/// client listener would replace the one that the installation depends on.
-fn start_command(peers: &[Peer<'_>], address: &str) -> String {
+/// The start of the member at `address`. `peers` may contain that member.
+fn join_task(job: &str, peers: &[Peer<'_>], address: &str, name: Option<&str>) -> MachineTask {
     let others = others(peers, address);
-    let name = new_name(&others, first_url(address));
-    format!("etcd {}", start_options(&name, &others, address).join(" "))
+    let member = TaskMember {
+        name: name.map_or_else(|| new_name(&others, first_url(address)), str::to_owned),
+        host: PeerAddress::host_of(address).to_owned(),
+        raft_address: Some(address.to_owned()),
+        api_address: Some(client_url(&others, address)),
+        is_new: true,
+        has_open_raft_port: false,
+    };
+    let action = MachineAction::Join {
+        peers: others.iter().map(task_peer).collect(),
+        is_name_chosen: name.is_some(),
+    };
+    MachineTask::new(job, member, action)
 }
 
-fn start_options(name: &str, others: &[Peer<'_>], address: &str) -> StartOptions {
-    let client = client_url(others, address);
-    let listen: Vec<String> = address.split(',').map(listen_url).collect();
-    let cluster = others.iter().map(|peer| (peer.name, peer.address));
-    let cluster = Reported::members(cluster.chain([(name, address)]));
-    StartOptions::default()
-        .with("--name", &Reported::name(name))
-        .with("--initial-cluster-state", &Reported::name("existing"))
-        .with("--initial-cluster", &cluster)
-        .with("--initial-advertise-peer-urls", &Reported::address(address))
-        .with("--listen-peer-urls", &Reported::address(&listen.join(",")))
-        .with("--advertise-client-urls", &Reported::address(&client))
+/// The members that a new one at `address` must list when it starts.
+pub(crate) fn other_peers(view: &ClusterView, address: &str) -> Vec<TaskPeer> {
+    let peers: Vec<Peer<'_>> = view.members.iter().map(Peer::from).collect();
+    others(&peers, address).iter().map(task_peer).collect()
 }
 
-/// etcd listens on IP addresses only, not on names.
-fn listen_url(url: &str) -> String {
-    let parts = PeerAddress::of(url);
-    if parts.has_dns_name() {
-        url.replacen(parts.host, "0.0.0.0", 1)
-    } else {
-        url.to_owned()
+fn task_peer(peer: &Peer<'_>) -> TaskPeer {
+    TaskPeer {
+        name: peer.name.to_owned(),
+        address: peer.address.to_owned(),
     }
 }
 
@@ -359,82 +348,6 @@ fn can_bump_revision(version: Option<&str>) -> bool {
             (3, 5) => release.patch() >= 10,
             series => series > (3, 5),
         })
-}
-
-fn restore_tool(facts: &RecoveryFacts<'_>) -> &'static str {
-    let release = facts.version.and_then(Release::parse);
-    if release.is_some_and(|release| release.series() < (3, 5)) {
-        "etcdctl"
-    } else {
-        "etcdutl"
-    }
-}
-
-fn restore(script: &mut Script<'_>) -> (String, String) {
-    let facts = script.facts;
-    let name = script.name();
-    let address = script
-        .member
-        .map(|member| member.address.as_str())
-        .unwrap_or_default();
-    let tool = restore_tool(facts);
-    let members = facts.recovery.members.iter();
-    let cluster = members.map(|member| (member.name.as_str(), member.address.as_str()));
-    let identity = StartOptions::default()
-        .with("--name", &Reported::name(name))
-        .with("--initial-cluster", &Reported::members(cluster))
-        .with("--initial-advertise-peer-urls", &Reported::address(address));
-    // A database that is no snapshot has no checksum at its end.
-    let source = facts.snapshot_file().map_or_else(
-        || r#""$data/member/snap/db" --skip-hash-check"#.to_owned(),
-        |file| quoted(&file),
-    );
-    let mut command = vec![format!(
-        r#"{tool} snapshot restore {source} --data-dir "$aside/new""#
-    )];
-    command.push(identity.join(" \\\n  "));
-    // The token determines the new IDs.
-    command.push(format!("--initial-cluster-token {}", facts.token));
-    command.extend(
-        facts
-            .revision_bump
-            .map(|bump| format!("--bump-revision {bump} --mark-compacted")),
-    );
-    script
-        .check_snapshot()
-        .stop_again()
-        .note_owner()
-        .make_aside();
-    script.line(command.join(" \\\n  "));
-    script.line(r#"[ ! -e "$data/member" ] || mv "$data/member" "$aside""#);
-    script
-        .line(r#"mv "$aside/new/member" "$data""#)
-        .line(r#"chown -R "$owner" "$data/member""#);
-    let listen: Vec<String> = address.split(',').map(listen_url).collect();
-    let client = script.api_address();
-    let options = identity
-        .with("--listen-peer-urls", &Reported::address(&listen.join(",")))
-        .with("--advertise-client-urls", &Reported::address(client));
-    script.start_with(Some(&options));
-    let tool = match facts.version {
-        Some(version) => format!("It needs {tool} of version {version}."),
-        None => format!("It needs {tool} in the version of etcd."),
-    };
-    let waits = match facts.recovery.members.len() {
-        1 => "",
-        _ => {
-            " Take the scripts of all machines from this plan, because another plan has another token. The start may not return until a majority runs: go on with the next machine meanwhile."
-        }
-    };
-    let from = if facts.snapshot.is_some() {
-        "the snapshot"
-    } else {
-        "its own data"
-    };
-    (
-        format!("Rebuild {name} from {from}, and start it"),
-        format!("{tool}{waits}"),
-    )
 }
 
 fn clients_note(facts: &RecoveryFacts<'_>) -> String {

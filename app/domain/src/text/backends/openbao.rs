@@ -1,16 +1,20 @@
 //! Texts and commands for OpenBao and Vault.
 
-use quorate_model::{Action, ClusterView, Member, PeerAddress, RecoveryStep, Role};
-use serde_json::json;
+use quorate_deployments::{Target, script};
+use quorate_model::{
+    Action, ClusterView, Deployment, Kind, MachineAction, MachineTask, Member, PeerAddress,
+    RecoveryStep, Role, TaskMember,
+};
 
 use super::CommandEndpoint;
 use crate::text::{
-    RecoveryFacts, Reported, Script,
+    RecoveryFacts, Reported,
     changes::{removed, start_before_adding},
-    command::quoted,
+    quoted,
 };
 
 pub(super) struct Openbao {
+    pub kind: Kind,
     pub program: &'static str,
 }
 
@@ -53,23 +57,32 @@ impl super::BackendTexts for Openbao {
     }
 
     fn unseal_command(&self, node: CommandEndpoint<'_>, migrates: bool) -> Option<String> {
-        let program = self.program;
-        let options = options(node);
-        let migrate = if migrates { " -migrate" } else { "" };
-        Some(format!("{program} operator unseal {options}{migrate}"))
+        let member = TaskMember {
+            api_address: Some(node.address.to_owned()),
+            ..TaskMember::default()
+        };
+        let task = MachineTask::new("", member, MachineAction::Unseal { migrates });
+        // Without a deployment, the command works from any machine.
+        let target = Target {
+            kind: self.kind,
+            deployment: &Deployment::default(),
+            installations: &[],
+            is_inspected: false,
+            ca_file: node.ca_file,
+            tls_server_name: node.tls_server_name,
+        };
+        Some(script(&task, &target).paste())
     }
 
-    fn join_command(&self, leader: CommandEndpoint<'_>, node: Option<&str>) -> Option<String> {
-        let node = node.map(|address| format!("-address={} ", Reported::address(address)));
+    fn join_command(&self, leader: CommandEndpoint<'_>) -> Option<String> {
         // `operator raft join` has no option for the name in the leader's certificate.
         if let Some(name) = leader.tls_server_name {
             let authority = leader
                 .ca_file
                 .map(|path| format!(" leader_ca_cert={}", quoted(&format!("@{path}"))));
             return Some(format!(
-                "{} write {}{} sys/storage/raft/join leader_api_addr={} leader_tls_servername={}{}",
+                "{} write {} sys/storage/raft/join leader_api_addr={} leader_tls_servername={}{}",
                 self.program,
-                node.unwrap_or_default(),
                 tls_options(leader).trim_start(),
                 Reported::address(leader.address),
                 quoted(name),
@@ -82,9 +95,8 @@ impl super::BackendTexts for Openbao {
             format!("-ca-cert={file} -leader-ca-cert={content} ")
         });
         Some(format!(
-            "{} operator raft join {}{}{}",
+            "{} operator raft join {}{}",
             self.program,
-            node.unwrap_or_default(),
             authority.unwrap_or_default(),
             Reported::address(leader.address)
         ))
@@ -108,19 +120,30 @@ impl super::BackendTexts for Openbao {
         with.iter().map(|entry| new_machine(entry)).collect()
     }
 
-    fn recovery_tool(&self, facts: &RecoveryFacts<'_>) -> Option<&'static str> {
-        facts.snapshot.map(|_| self.program)
-    }
-
-    fn rewrite(&self, script: &mut Script<'_>) -> (String, String) {
-        match script.facts.snapshot {
-            Some(_) => self.load_snapshot(script),
-            None => write_peers(script),
+    fn recovery_command(
+        &self,
+        step: RecoveryStep,
+        member: Option<&Member>,
+        facts: &RecoveryFacts<'_>,
+    ) -> Option<String> {
+        let bao = self.program;
+        let at = |address| options(CommandEndpoint::new(address, facts.registration));
+        match step {
+            // An OpenBao standby would report success, restore nothing, and seal itself.
+            RecoveryStep::Restore => {
+                let leader = facts.view.member(facts.view.leader.member.as_ref()?)?;
+                let leader = at(leader.api_address.as_deref()?);
+                Some(format!(
+                    "{bao} status {leader} -format=json | grep -q '\"is_self\": true' &&\n{bao} operator raft snapshot restore {leader} \"$snapshot\""
+                ))
+            }
+            RecoveryStep::KeepRole => Some(format!(
+                "{bao} write {} sys/storage/raft/promote server_id={}",
+                at(member?.api_address.as_deref()?),
+                Reported::name(member?.id.as_str())
+            )),
+            _ => None,
         }
-    }
-
-    fn recovery_command(&self, step: RecoveryStep, script: &Script<'_>) -> Option<String> {
-        self.command_without_server(step, script)
     }
 
     fn trailing_logs_command(&self, leader: CommandEndpoint<'_>) -> Option<String> {
@@ -170,119 +193,4 @@ fn new_machine(entry: &str) -> Result<Member, &str> {
         wanted_role: None,
     };
     (is_url && !name.is_empty()).then_some(member).ok_or(entry)
-}
-
-/// The file is ignored anywhere but next to `raft.db`, and must be deletable for the program.
-fn write_peers(script: &mut Script<'_>) -> (String, String) {
-    let members = script.facts.recovery.members.iter();
-    let peers = members
-        .map(|member| json!({"id": member.id, "address": member.address, "non_voter": false}));
-    let peers = quoted(&json!(peers.collect::<Vec<_>>()).to_string());
-    script.line(r#"ls "$data/raft/raft.db" >/dev/null"#);
-    script.stop_again().note_owner().copy_data();
-    script.line(format!(r#"printf '%s\n' {peers} >"$data/raft/peers.json""#));
-    script
-        .line(r#"chown "$owner" "$data/raft/peers.json""#)
-        .start();
-    (
-        format!(
-            "Copy the data of {}, write the new membership, and start it",
-            script.name()
-        ),
-        "The new membership is in peers.json, which takes effect when the node is unsealed."
-            .to_owned(),
-    )
-}
-
-impl Openbao {
-    /// Only a Shamir seal needs force: its temporary keys differ from those of the snapshot. With another
-    /// seal, force would turn a wrong key from an error into a node that stays sealed.
-    fn load_snapshot(&self, script: &mut Script<'_>) -> (String, String) {
-        let facts = script.facts;
-        let bao = self.program;
-        let prefix = bao.to_uppercase();
-        let file = quoted(&facts.snapshot_file().unwrap_or_default());
-        let is_shamir = facts
-            .origin
-            .and_then(|origin| origin.seal.as_deref())
-            .is_none_or(|seal| seal == "shamir");
-        script.line(format!(
-            "export {prefix}_ADDR={}",
-            Reported::address(script.api_address())
-        ));
-        if let Some(name) = &facts.registration.tls_server_name {
-            script.line(format!("export {prefix}_TLS_SERVER_NAME={}", quoted(name)));
-        }
-        if let Some(path) = &facts.registration.ca_file {
-            script.line(format!("export {prefix}_CACERT={}", quoted(path)));
-        }
-        script.line(format!(
-            r#"shows() {{ {bao} status -format=json | grep -q "$1"; }}"#
-        ));
-        script.line(r#"await() { for _ in $(seq 300); do "$@" >/dev/null 2>&1 && return; sleep 1; done; echo "Timeout: $*" >&2; exit 1; }"#);
-        script
-            .check_snapshot()
-            // An interrupted run has left temporary keys that nobody knows.
-            .line(r#"if shows '"initialized": true'; then"#)
-            .stop_if_running()
-            .move_data()
-            .start_empty()
-            .line("fi");
-        script.line(r#"await shows '"initialized": false'"#);
-        let kind = if is_shamir { "key" } else { "recovery" };
-        script.line(format!(
-            "temporary=$({bao} operator init -{kind}-shares=1 -{kind}-threshold=1)"
-        ));
-        let field = |name: &str| format!(r#"echo "$temporary" | sed -n 's/^{name}: //p'"#);
-        if is_shamir {
-            let key = field("Unseal Key 1");
-            script.line(format!(
-                r"{key} | tr -d '\n' | {bao} write sys/unseal key=- >/dev/null"
-            ));
-        }
-        script.line(format!(
-            r#"export {prefix}_TOKEN="$({})""#,
-            field("Initial Root Token")
-        ));
-        script.line(format!("await {bao} operator raft list-peers"));
-        let force = if is_shamir { " -force" } else { "" };
-        script.line(format!(
-            "{bao} operator raft snapshot restore{force} {file}"
-        ));
-        // The response comes before anything is applied.
-        script.line(match &facts.recovery.cluster_id {
-            _ if is_shamir => r#"await shows '"sealed": true'"#.to_owned(),
-            Some(id) => format!("await shows {}", Reported::name(id)),
-            None => "sleep 60".to_owned(),
-        });
-        script.line("echo 'The snapshot is loaded.'");
-        (
-            format!("Load the snapshot into the empty node on {}", script.host()),
-            "The script initializes it with temporary keys, which it neither shows nor keeps. Confirm once it prints \"The snapshot is loaded.\"".to_owned(),
-        )
-    }
-
-    fn command_without_server(&self, step: RecoveryStep, script: &Script<'_>) -> Option<String> {
-        let facts = script.facts;
-        let bao = self.program;
-        let at = |address| options(CommandEndpoint::new(address, facts.registration));
-        match step {
-            // An OpenBao standby would report success, restore nothing, and seal itself.
-            RecoveryStep::Restore => {
-                let leader = facts.view.member(facts.view.leader.member.as_ref()?)?;
-                let leader = at(leader.api_address.as_deref()?);
-                let file = facts.snapshot_file()?;
-                Some(format!(
-                    "{bao} status {leader} -format=json | grep -q '\"is_self\": true' &&\n{bao} operator raft snapshot restore {leader} {}",
-                    quoted(&file)
-                ))
-            }
-            RecoveryStep::KeepRole => Some(format!(
-                "{bao} write {} sys/storage/raft/promote server_id={}",
-                at(script.api_address()),
-                Reported::name(script.member?.id.as_str())
-            )),
-            _ => None,
-        }
-    }
 }

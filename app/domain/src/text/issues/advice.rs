@@ -141,16 +141,23 @@ pub fn add_learner() -> String {
     "Add a member as a learner, then promote it. Three voters tolerate one failure.".to_owned()
 }
 
+/// When the command that makes a node join is not needed.
+pub(crate) const JOINS_BY_ITSELF: &str =
+    "If its retry_join names a running member, it joins by itself: skip the command.";
+
 /// For backends whose members join as voters by themselves.
 #[must_use]
 pub fn join_voter() -> String {
-    "Three voters tolerate one failure. Start another node with an empty data directory, run this command on its machine, and unseal it.".to_owned()
+    format!(
+        "Three voters tolerate one failure. Start another node with an empty data directory, run this command on its machine, and unseal it. {JOINS_BY_ITSELF}"
+    )
 }
 
 #[must_use]
 pub fn then_join() -> String {
-    "Then start the node with an empty data directory, run this command on its machine, and unseal it."
-        .to_owned()
+    format!(
+        "Then start the node with an empty data directory, run this command on its machine, and unseal it. {JOINS_BY_ITSELF}"
+    )
 }
 
 #[must_use]

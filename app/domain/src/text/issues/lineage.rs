@@ -31,14 +31,18 @@ pub fn data_went_back(rollback: &Rollback) -> Statement {
     )
 }
 
-/// It is unknown whether the `sealed` ones have data.
+/// It is unknown whether the `sealed` ones have data. There is one next step for each, in this order.
 #[must_use]
 pub fn former_voters_running(with_data: &[&str], sealed: &[&str]) -> Statement {
     let mut next_steps = Vec::new();
     let (names, state) = if with_data.is_empty() {
         (sealed, "sealed, so Quorate cannot see whether there is")
     } else {
-        next_steps.push(NextStep::manual(advice::stop_former_voters(with_data)));
+        next_steps.extend(
+            with_data
+                .iter()
+                .map(|name| NextStep::manual(advice::stop_former_voters(&[name]))),
+        );
         (with_data, "running with")
     };
     for name in sealed {
@@ -55,6 +59,20 @@ pub fn former_voters_running(with_data: &[&str], sealed: &[&str]) -> Statement {
         ),
         next_steps,
     )
+}
+
+pub(crate) fn run_on(advice: &str, host: &str) -> String {
+    format!("{advice} To keep it off, run the command on {host}.")
+}
+
+pub(crate) fn retired_in_other_cluster(name: &str) -> String {
+    format!(
+        "Stop {name} now: it has left this cluster, and clients that reach it get other data. If its machine has a new purpose, remove it from the seeds instead."
+    )
+}
+
+pub(crate) fn stop_former_side(name: &str) -> String {
+    format!("If you keep the recovered side, stop {name}.")
 }
 
 #[must_use]

@@ -2,7 +2,7 @@
 
 use quorate_model::{NextStep, Statement};
 
-use crate::text::{duration, listed, size};
+use crate::text::{duration, listed, quoted, size};
 
 #[must_use]
 pub fn snapshot_late(age_ms: u64, next_steps: Vec<NextStep>) -> Statement {
@@ -15,6 +15,16 @@ pub fn snapshot_late(age_ms: u64, next_steps: Vec<NextStep>) -> Statement {
 pub fn snapshot_fails(why: &str, next_steps: Vec<NextStep>) -> Statement {
     let why = why.trim_end_matches('.');
     Statement::new(format!("The newest snapshot failed: {why}."), next_steps)
+}
+
+/// `config_file`: `None` for that of the installed service.
+#[must_use]
+pub fn repair_storage(config_file: Option<&str>) -> NextStep {
+    let option = config_file.map(|file| format!(" --config {}", quoted(file)));
+    NextStep::command(
+        "Let Quorate write to the storage. It then stores this snapshot by itself. On Quorate's machine, this tests the storage, and prints the commands that fix a folder.",
+        format!("sudo quorate check{}", option.unwrap_or_default()),
+    )
 }
 
 #[must_use]

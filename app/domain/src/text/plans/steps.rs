@@ -1,12 +1,13 @@
-//! The text and the command of each step of a plan.
+//! The text of each step of a plan.
 
-use quorate_model::{ClusterView, Learners, MemberId, PlanStep, Registration, Task};
+use quorate_model::{ClusterView, Deployment, Learners, PlanStep, Registration, Task};
 
-use crate::text::{
-    CommandEndpoint, HostTemplates, PLACEHOLDER, StartOptions, alternatives, duration, of_backend,
-    placeholder_hint, unseal_step,
-};
+use crate::text::{CommandEndpoint, JOINS_BY_ITSELF, alternatives, duration, of_backend};
 
+pub(crate) const CONFIRM_CHECK: &str =
+    "This changes nothing. Confirm once it prints \"The check has passed.\"";
+pub(crate) const CONFIRM_SCRIPT: &str = "Confirm once the script has succeeded.";
+const EMPTIES: &str = "The script moves old data aside, and enables the service.";
 const EMPTY: &str = "Its data directory must be empty: move old data aside first.";
 
 /// The title and the detail. `name` is the label of the step's member.
@@ -20,41 +21,30 @@ pub(crate) fn step_text(
     let host = step.host.as_deref().unwrap_or_default();
     let backend = view.backend();
     let at_most = duration(step.timeout_ms);
+    let deployment = &registration.hosts.deployment;
     let (text, detail) = match &step.task {
+        Task::Check => (format!("Check the machine {host}"), CONFIRM_CHECK.to_owned()),
         Task::Snapshot => (
             "Take a snapshot".to_owned(),
             "It is the way back to the old version.".to_owned(),
         ),
         Task::StartNode { address } => (
             format!("Start an empty node on {host}"),
-            format!("{EMPTY} Continues by itself when {address} accepts connections."),
+            match deployment {
+                Deployment::Systemd { .. } => format!("{EMPTIES} {CONFIRM_SCRIPT}"),
+                Deployment::Custom(_) => format!("{EMPTY} Continues by itself when {address} accepts connections."),
+            },
         ),
         Task::AddLearner { .. } if view.kind.membership_rules().join.may_need_unseal() => (
             format!("Add {name} as a learner"),
             "With retry_join, it joins by itself. With a Shamir seal, the plan asks you to unseal it.".to_owned(),
         ),
         Task::AddLearner { .. } => (format!("Add {name} as a learner"), String::new()),
-        Task::StartMember { address } => {
-            let start = of_backend(view.kind).new_member(view, address, None, None);
-            let options = start.filter(|_| registration.hosts.join.is_none());
-            let options = options
-                .map(|options| format!("{} ", options.explanation))
-                .unwrap_or_default();
-            (
-                format!("Start {backend} on {host}"),
-                format!("{EMPTY} {options}Continues by itself when the member responds."),
-            )
-        }
-        Task::Join { address } => {
-            let unseal = unseal_command(address, view, registration);
-            let unseal =
-                unseal.map(|command| format!("With a Shamir seal, unseal it afterwards: `{command}`. "));
-            let detail = format!(
-                "It must have started empty. With retry_join, you can skip the join command. {}Continues by itself when the cluster lists it.",
-                unseal.unwrap_or_default()
-            );
-            (format!("Make {name} join the cluster"), detail)
-        }
+        Task::StartMember { .. } => (format!("Start {backend} on {host}"), start_detail(deployment)),
+        Task::Join { address } => (
+            format!("Make {name} join the cluster"),
+            join_detail(address, view, registration),
+        ),
         Task::AwaitSync { as_voter } => {
             let as_voter = if *as_voter { " as a voter" } else { "" };
             (
@@ -76,11 +66,7 @@ pub(crate) fn step_text(
             "Only if it still leads.".to_owned(),
         ),
         Task::Remove => (format!("Remove {name}"), removal_detail(step, view)),
-        Task::StopNode => (
-            format!("Stop {name} on {host}"),
-            "Continues by itself when it no longer runs. Some programs exit without this command."
-                .to_owned(),
-        ),
+        Task::StopNode => (format!("Stop {name} on {host}"), stop_detail(deployment)),
         Task::Defragment => (
             format!("Defragment {name}"),
             "It does not respond meanwhile.".to_owned(),
@@ -111,12 +97,44 @@ pub(crate) fn step_text(
         ),
         Task::Recover { .. } => (step.text.clone(), step.detail.clone()),
     };
-    let keys = placeholder_hint(step_command(step, view, registration).as_deref());
     match &step.group {
         Some(group) if !matches!(step.task, Task::StartNode { .. }) => {
-            (format!("{text} in {group}"), detail + keys)
+            (format!("{text} in {group}"), detail)
         }
-        _ => (text, detail + keys),
+        _ => (text, detail),
+    }
+}
+
+fn start_detail(deployment: &Deployment) -> String {
+    let until = "Continues by itself when the member responds.";
+    match deployment {
+        Deployment::Systemd { .. } => format!("{EMPTIES} {until}"),
+        Deployment::Custom(templates) if templates.join.is_some() => format!("{EMPTY} {until}"),
+        Deployment::Custom(_) => format!(
+            "{EMPTY} Keep the other options of the members, such as their certificates, and their other addresses in --listen-client-urls. {until}"
+        ),
+    }
+}
+
+fn join_detail(address: &str, view: &ClusterView, registration: &Registration) -> String {
+    let unseal = of_backend(view.kind)
+        .unseal_command(CommandEndpoint::new(address, registration), false)
+        .map(|command| format!("With a Shamir seal, unseal it afterwards: `{command}`. "));
+    format!(
+        "It must have started empty. {JOINS_BY_ITSELF} {}Continues by itself when the cluster lists it.",
+        unseal.unwrap_or_default()
+    )
+}
+
+fn stop_detail(deployment: &Deployment) -> String {
+    match deployment {
+        Deployment::Systemd { .. } => format!(
+            "It then stays off, also after a reboot. {CONFIRM_SCRIPT} If the machine is gone for good, confirm without it."
+        ),
+        Deployment::Custom(_) => {
+            "Continues by itself when it no longer runs. Some programs exit without this command."
+                .to_owned()
+        }
     }
 }
 
@@ -137,90 +155,4 @@ fn removal_detail(step: &PlanStep, view: &ClusterView) -> String {
         }
         _ => String::new(),
     }
-}
-
-/// The script of a manual step, for the members that `view` has.
-pub(crate) fn step_command(
-    step: &PlanStep,
-    view: &ClusterView,
-    registration: &Registration,
-) -> Option<String> {
-    let hosts = &registration.hosts;
-    let texts = of_backend(view.kind);
-    let host = step.host.as_deref().unwrap_or_default();
-    let fill =
-        |key: &str, template: &Option<String>, name: &str, options: Option<&StartOptions>| {
-            HostTemplates::new(name, host).command(key, template.as_deref(), options)
-        };
-    let name = step.member.as_deref().unwrap_or_default();
-    Some(match &step.task {
-        Task::StartNode { address } => {
-            let name = if name == address {
-                step.host.as_deref()?
-            } else {
-                name
-            };
-            match &hosts.join {
-                Some(_) => fill("join", &hosts.join, name, None),
-                None => fill("start", &hosts.start, name, None),
-            }
-        }
-        Task::StartMember { address } => {
-            // Without a name from the user, the step has the address or the ID.
-            let id = step.member_id.as_ref().map(MemberId::as_str);
-            let chosen = Some(name).filter(|name| name != address && Some(*name) != id);
-            let start = texts.new_member(view, address, chosen, hosts.data_dir.as_deref())?;
-            match &hosts.join {
-                Some(_) => fill("join", &hosts.join, &start.name, Some(&start.options)),
-                None => start.command,
-            }
-        }
-        Task::Join { address } => {
-            let leader = view
-                .member(view.leader.member.as_ref()?)?
-                .api_address
-                .as_ref()?;
-            texts.join_command(CommandEndpoint::new(leader, registration), Some(address))?
-        }
-        Task::StopNode => fill("stop", &hosts.stop, name, None),
-        Task::Restart => {
-            let start = fill("start", &hosts.start, name, None);
-            // It must not stop a member that it cannot start.
-            let stop = hosts.stop.clone().filter(|_| !start.contains(PLACEHOLDER));
-            let stop = fill("stop", &stop, name, None);
-            format!(
-                "{} && {}",
-                HostTemplates::grouped(stop),
-                HostTemplates::grouped(start)
-            )
-        }
-        Task::Snapshot
-        | Task::AddLearner { .. }
-        | Task::AwaitSync { .. }
-        | Task::Promote
-        | Task::Demote
-        | Task::LeadIn { .. }
-        | Task::MoveLeadership
-        | Task::Remove
-        | Task::Defragment
-        | Task::Reserve
-        | Task::AwaitReturn
-        | Task::Recover { .. } => return None,
-    })
-}
-
-pub(crate) fn unseal_command(
-    address: &str,
-    view: &ClusterView,
-    registration: &Registration,
-) -> Option<String> {
-    let member = view.members.iter().find(|member| member.is_at(address));
-    let node = Some(CommandEndpoint::new(address, registration));
-    unseal_step(
-        view.kind,
-        address,
-        node,
-        member.and_then(|member| member.unseal),
-    )
-    .command
 }

@@ -1,129 +1,128 @@
-//! The text and the command of each step of a recovery, and its notes.
+//! The text of each step of a recovery, the commands for the user's own machine, and the notes.
 
+use quorate_deployments::{SnapshotUse, fetch_snapshot};
 use quorate_model::{
-    Member, PeerAddress, PlanStepKind, RecoveryMethod, RecoveryStep as Step, Role,
+    ClusterView, Deployment, MachineAction, MachineTask, Member, PeerAddress, Recovery,
+    RecoveryMethod, RecoveryStep as Step, Registration, RestorableSnapshot, Role, SnapshotOrigin,
 };
 
-use super::script::{RecoveryFacts, Script, host_of};
-use crate::text::{CommandEndpoint, Reported, listed, of_backend, placeholder_hint, quoted};
+use crate::text::{CONFIRM_CHECK, CONFIRM_SCRIPT, listed, of_backend, quoted};
+
+/// What the tasks and texts of one recovery depend on.
+pub struct RecoveryFacts<'a> {
+    pub(crate) view: &'a ClusterView,
+    pub(crate) registration: &'a Registration,
+    pub(crate) recovery: &'a Recovery,
+    /// `None` if the source is a member.
+    pub(crate) snapshot: Option<&'a RestorableSnapshot>,
+    /// Of that snapshot, or else of the newest one.
+    pub(crate) origin: Option<&'a SnapshotOrigin>,
+    pub(crate) version: Option<&'a str>,
+    /// Distinguishes this recovery from all earlier ones.
+    pub(crate) token: &'a str,
+    /// The Raft addresses that must accept connections before anything stops.
+    pub(crate) listening: &'a [&'a str],
+    /// The groups to name in the command of a program.
+    pub(crate) groups: &'a [String],
+    pub(crate) has_new_machines: bool,
+    pub(crate) revision_bump: Option<u64>,
+    pub(crate) has_server: bool,
+}
+
+impl RecoveryFacts<'_> {
+    pub(crate) fn is_encrypted(&self) -> bool {
+        self.snapshot.is_some_and(|snapshot| snapshot.is_encrypted)
+    }
+
+    /// The snapshot goes into a running, empty node.
+    fn is_loaded(&self) -> bool {
+        self.snapshot.is_some() && self.view.kind.recovery_procedure().restores_by_api()
+    }
+
+    const fn is_systemd(&self) -> bool {
+        matches!(
+            self.registration.hosts.deployment,
+            Deployment::Systemd { .. }
+        )
+    }
+
+    fn snapshot_id(&self) -> String {
+        quoted(self.snapshot.map_or("", |snapshot| &snapshot.id))
+    }
+
+    fn config_option(&self) -> String {
+        let file = self.registration.config_file.as_deref();
+        file.map(|file| format!(" --config {}", quoted(file)))
+            .unwrap_or_default()
+    }
+}
 
 pub(crate) struct StepWords {
     pub text: String,
     pub detail: String,
+    /// Of a step without a machine task.
     pub command: Option<String>,
-    /// `None` for the machine of Quorate.
-    pub host: Option<String>,
 }
 
-/// `None` if the step does not exist without the server.
-pub(crate) fn recovery_step(
+/// A step on the machine of `member`.
+pub(crate) fn machine_step(
     step: Step,
-    member: Option<&Member>,
-    group: Option<&String>,
+    task: &MachineTask,
+    member: &Member,
     facts: &RecoveryFacts<'_>,
-) -> Option<StepWords> {
-    let mut script = Script::new(facts, member);
-    let (mut text, mut detail) = match step.kind() {
-        PlanStepKind::Manual => manual_step(step, &mut script),
-        _ if facts.has_server => own_step(step, &script),
-        _ => step_without_server(step, &mut script)?,
+) -> StepWords {
+    let (text, mut detail) = match step {
+        Step::Rewrite | Step::Load => rewrite_step(task, facts),
+        Step::Retire => retire_step(task, member.role, facts),
+        _ => manual_step(step, task, facts),
     };
-    let command = script.finish();
-    if let Some(until) = observed_end(step).filter(|_| facts.has_server) {
-        detail = format!("{detail} Continues by itself when {until}.");
+    let end = match step {
+        Step::Stop | Step::Empty if facts.is_systemd() => CONFIRM_SCRIPT,
+        Step::Stop => "Continues by itself when it accepts no connections.",
+        Step::Rewrite | Step::Start => "Continues by itself when it runs.",
+        Step::Empty => "Continues by itself when it runs without data.",
+        Step::Reach => "Continues by itself when Quorate can connect to it.",
+        Step::Unseal => "Continues by itself when it is unsealed.",
+        _ => "",
+    };
+    if facts.has_server {
+        detail = format!("{detail} {end}");
     }
-    if script.has_unverifiable_directory() {
-        detail.push_str(" First replace each REPLACE_WITH_…. Take the data directory from the member's configuration: with {name} in data_dir, a member could name another program's directory.");
-    } else {
-        detail.push_str(placeholder_hint(command.as_deref()));
-    }
-    if let Some(group) = group {
-        text = format!("{text} in {group}");
-    }
-    Some(StepWords {
+    StepWords {
         text,
-        detail: detail.trim().to_owned(),
-        command,
-        host: member.map(|member| host_of(member).to_owned()),
-    })
-}
-
-const fn observed_end(step: Step) -> Option<&'static str> {
-    match step {
-        Step::Stop => Some("it accepts no connections"),
-        Step::Rewrite | Step::Start => Some("it runs"),
-        Step::Empty => Some("it runs without data"),
-        Step::Reach => Some("Quorate can connect to it"),
-        Step::Unseal => Some("it is unsealed"),
-        Step::Upload => Some("Quorate has the file"),
-        _ => None,
+        detail,
+        command: None,
     }
 }
 
-fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
-    let facts = script.facts;
-    let name = script.name();
-    let host = script.host();
-    let texts = of_backend(facts.view.kind);
-    let is_loaded =
-        facts.snapshot.is_some() && facts.view.kind.recovery_procedure().restores_by_api();
+fn manual_step(step: Step, task: &MachineTask, facts: &RecoveryFacts<'_>) -> (String, String) {
+    let name = &task.member.name;
     match step {
-        Step::Fetch | Step::Upload => fetch(step, script),
-        Step::Check => {
-            script.check_machine();
-            let detail = "This changes nothing. Confirm once it prints \"The check has passed.\"";
-            (format!("Check the machine of {name}"), detail.to_owned())
-        }
+        Step::Check => (
+            format!("Check the machine of {name}"),
+            CONFIRM_CHECK.to_owned(),
+        ),
         Step::Reach => {
-            script.check_address();
-            let address = script.member.map_or("", |member| &member.address);
+            let address = task.member.raft_address.as_deref().unwrap_or_default();
             let detail = "Other members need this address. If a firewall keeps Quorate from it, confirm once this prints \"The check has passed.\"";
             (
                 format!("Check that {name} accepts connections at {address}"),
                 detail.to_owned(),
             )
         }
-        Step::Empty => {
-            script.stop_if_running().move_data().start_empty();
-            let detail = "It needs the original seal configuration.";
-            (format!("Start an empty node on {host}"), detail.to_owned())
-        }
-        Step::Retire => {
-            script.retire();
-            let danger = match script.member.map(|member| member.role) {
-                Some(Role::Learner) => "With its data, it would serve old values.",
-                _ => "With their data, former voters would form a second cluster.",
-            };
-            let until = if is_loaded {
-                ", and keep the service from starting until the rebuilt node has restarted. After this plan, restart any node that has joined earlier"
-            } else if facts.view.kind.membership_rules().join.may_need_unseal() {
-                ". Once it is empty, it may start and join by itself"
-            } else {
-                ", and keep the service from starting until this plan has ended"
-            };
-            (
-                format!("Make sure that {name} stays off"),
-                format!(
-                    "If {host} is gone for good, there is nothing to run. Otherwise run this there{until}. {danger}"
-                ),
-            )
-        }
+        Step::Empty => (
+            format!("Start an empty node on {}", task.member.host),
+            "It needs the original seal configuration.".to_owned(),
+        ),
         Step::Stop => {
-            script.stop();
-            let detail = if is_loaded {
+            let detail = if facts.is_loaded() {
                 "Until it restarts, it keeps the settings of the temporary keys, and no node can join."
             } else {
                 ""
             };
             (format!("Stop {name}"), detail.to_owned())
         }
-        Step::Start => {
-            script.start_empty();
-            (format!("Start {name} again"), String::new())
-        }
         Step::Unseal => {
-            let node = CommandEndpoint::new(script.api_address(), facts.registration);
-            script.line(texts.unseal_command(node, false).unwrap_or_default());
             let keys = match facts.origin.map(|origin| (origin.seal.as_deref(), origin.seal_threshold)) {
                 Some((Some("shamir"), Some(1))) => "It asks for the original unseal key.".to_owned(),
                 Some((Some("shamir"), Some(needed))) => format!("Run this {needed} times, each time with another of the original unseal keys."),
@@ -135,59 +134,165 @@ fn manual_step(step: Step, script: &mut Script<'_>) -> (String, String) {
                 format!("{keys} Quorate never sees the keys."),
             )
         }
-        _ => texts.rewrite(script),
+        _ => (format!("Start {name} again"), String::new()),
     }
 }
 
-fn fetch(step: Step, script: &mut Script<'_>) -> (String, String) {
-    let facts = script.facts;
-    let id = quoted(facts.snapshot.map_or("", |snapshot| &snapshot.id));
-    let file = quoted(&facts.snapshot_file().unwrap_or_default());
-    let fetched = format!("{file}.{id}");
-    let (identity, detail) = if facts.snapshot.is_some_and(|snapshot| snapshot.is_encrypted) {
+fn retire_step(task: &MachineTask, role: Role, facts: &RecoveryFacts<'_>) -> (String, String) {
+    let danger = match role {
+        Role::Learner => "With its data, it would serve old values.",
+        _ => "With their data, former voters would form a second cluster.",
+    };
+    let until = if facts.is_systemd() {
+        ". The service then stays off until a plan adds it again"
+    } else if facts.is_loaded() {
+        ", and keep the service from starting until the rebuilt node has restarted. After this plan, restart any node that has joined earlier"
+    } else if facts.view.kind.membership_rules().join.may_need_unseal() {
+        ". Once it is empty, it may start and join by itself"
+    } else {
+        ", and keep the service from starting until this plan has ended"
+    };
+    let host = &task.member.host;
+    (
+        format!("Make sure that {} stays off", task.member.name),
+        format!(
+            "If {host} is gone for good, there is nothing to run. Otherwise run this there{until}. {danger}"
+        ),
+    )
+}
+
+fn rewrite_step(task: &MachineTask, facts: &RecoveryFacts<'_>) -> (String, String) {
+    let name = &task.member.name;
+    let (text, detail) = match &task.action {
+        MachineAction::Rebuild {
+            snapshot, peers, ..
+        } => {
+            let from = snapshot.as_ref().map_or("its own data", |_| "the snapshot");
+            let mut detail = format!(
+                "It needs the restore tool of etcd {}.",
+                facts.version.unwrap_or("in the same version")
+            );
+            if peers.len() > 1 {
+                detail.push_str(" Take the scripts of all machines from this plan, because another plan has another token.");
+                if !facts.is_systemd() {
+                    detail.push_str(" The start may not return until a majority runs: go on with the next machine meanwhile.");
+                }
+            }
+            return (format!("Rebuild {name} from {from}, and start it"), detail);
+        }
+        MachineAction::WritePeers { .. } => (
+            format!("Copy the data of {name}, write the new membership, and start it"),
+            "The new membership is in peers.json, which takes effect when the node is unsealed.",
+        ),
+        MachineAction::Load { .. } => (
+            format!(
+                "Load the snapshot into the empty node on {}",
+                task.member.host
+            ),
+            "The script initializes it with temporary keys, which it neither shows nor keeps. Confirm once it prints \"The snapshot is loaded.\"",
+        ),
+        _ => (
+            format!("Copy the data of {name}, make it the only voter, and start it"),
+            "The script runs the program's own command for offline recovery: recover under [clusters.hosts].",
+        ),
+    };
+    (text, detail.to_owned())
+}
+
+/// Gets the snapshot to the machines of the tasks that use it.
+pub(crate) fn fetch_step(receivers: &[MachineTask], facts: &RecoveryFacts<'_>) -> StepWords {
+    let mut hosts: Vec<&str> = receivers
+        .iter()
+        .map(|task| task.member.host.as_str())
+        .collect();
+    hosts.retain(|&host| !PeerAddress { host, port: None }.is_local());
+    hosts.dedup();
+    let text = match hosts.as_slice() {
+        [] => "Fetch the snapshot".to_owned(),
+        hosts => format!("Fetch the snapshot, and copy it to {}", listed(hosts)),
+    };
+    with_snapshot(text, "", SnapshotUse::Send(receivers), facts)
+}
+
+/// A step whose command fetches the snapshot, uses it, and removes it.
+fn with_snapshot(
+    text: String,
+    detail: &str,
+    then: SnapshotUse<'_>,
+    facts: &RecoveryFacts<'_>,
+) -> StepWords {
+    let id = facts.snapshot_id();
+    let (identity, key) = if facts.is_encrypted() {
         (
             r#" --identity "${AGE_IDENTITY_FILE:?set it to the file with the private key}""#,
-            "It is encrypted: set AGE_IDENTITY_FILE to the path of its private key first.",
+            "It is encrypted: set AGE_IDENTITY_FILE to the path of its private key first. ",
         )
     } else {
         ("", "")
     };
-    script.line(format!(
-        "quorate snapshot fetch {id} --cluster {}{}{identity} --out {fetched}",
-        quoted(facts.view.name.as_str()),
-        facts.config_option()
-    ));
-    script.line(format!("mv -f {fetched} {file}"));
-    let detail = detail.to_owned();
-    if step == Step::Upload {
-        script.line(format!("quorate ctl upload-snapshot {id} {file}"));
-        return ("Decrypt the snapshot, and upload it".to_owned(), detail);
-    }
-    let is_rebuilt = facts.recovery.method == RecoveryMethod::Rebuild;
-    let members = facts.recovery.members.iter().filter(|_| is_rebuilt);
-    let mut hosts: Vec<&str> = members.map(host_of).collect();
-    hosts.retain(|&host| !PeerAddress { host, port: None }.is_local());
-    hosts.dedup();
-    for host in &hosts {
-        let target = Reported::name(host);
-        let target = if host.contains(':') {
-            format!("'[{target}]'")
-        } else {
-            target.to_string()
-        };
-        script.line(format!("scp {file} {target}:{file}"));
-    }
-    match hosts.as_slice() {
-        [] => ("Fetch the snapshot".to_owned(), detail),
-        hosts => (
-            format!("Fetch the snapshot, and copy it to {}", listed(hosts)),
-            detail,
-        ),
+    let (command, login) = if facts.has_server {
+        let fetch = format!(r#"quorate ctl download-snapshot {id} "$snapshot"{identity}"#);
+        (
+            fetch_snapshot(&fetch, None, then),
+            "It needs QUORATE_URL and QUORATE_TOKEN. ",
+        )
+    } else {
+        let fetch = format!(
+            r#"quorate snapshot fetch {id} --cluster {}{}{identity} --out "$snapshot""#,
+            quoted(facts.view.name.as_str()),
+            facts.config_option()
+        );
+        let config_file = facts
+            .registration
+            .config_file
+            .as_deref()
+            .unwrap_or("/etc/quorate/quorate.toml");
+        (fetch_snapshot(&fetch, Some(config_file), then), "")
+    };
+    StepWords {
+        text,
+        detail: format!("{key}{login}{detail}").trim().to_owned(),
+        command: Some(command),
     }
 }
 
-fn own_step(step: Step, script: &Script<'_>) -> (String, String) {
-    let name = script.name();
+/// A step that needs no member's machine. `None` if it does not exist without the server.
+pub(crate) fn recovery_step(
+    step: Step,
+    member: Option<&Member>,
+    group: Option<&String>,
+    facts: &RecoveryFacts<'_>,
+) -> Option<StepWords> {
+    if step == Step::Upload {
+        let upload = format!(
+            r#"quorate ctl upload-snapshot {} "$snapshot""#,
+            facts.snapshot_id()
+        );
+        let text = "Decrypt the snapshot, and upload it".to_owned();
+        let detail = "Continues by itself when Quorate has the file.";
+        return Some(with_snapshot(
+            text,
+            detail,
+            SnapshotUse::Command(&upload),
+            facts,
+        ));
+    }
+    if !facts.has_server {
+        return step_without_server(step, member, facts);
+    }
+    let (mut text, detail) = own_step(step, member);
+    if let Some(group) = group {
+        text = format!("{text} in {group}");
+    }
+    Some(StepWords {
+        text,
+        detail,
+        command: None,
+    })
+}
+
+fn own_step(step: Step, member: Option<&Member>) -> (String, String) {
+    let name = member.map_or("", |member| &member.name);
     let (text, detail) = match step {
         Step::Save => (
             format!("Save a snapshot of {name}"),
@@ -221,16 +326,30 @@ fn own_step(step: Step, script: &Script<'_>) -> (String, String) {
     (text, detail.to_owned())
 }
 
-fn step_without_server(step: Step, script: &mut Script<'_>) -> Option<(String, String)> {
-    let facts = script.facts;
+fn step_without_server(
+    step: Step,
+    member: Option<&Member>,
+    facts: &RecoveryFacts<'_>,
+) -> Option<StepWords> {
     if step == Step::AwaitLeader {
-        script.line(format!("quorate check{}", facts.config_option()));
-        let detail = "Put new addresses into the seeds first. Its only problem may be that the lost members do not respond; an election can take some seconds. Then take a snapshot, and add the other members with empty data directories.";
-        return Some(("Check the result".to_owned(), detail.to_owned()));
+        let detail = "If all machines are new, put them into the seeds first. Its only problem may be that the lost members do not respond; an election can take some seconds. Then take a snapshot, and add the other members as new ones.";
+        return Some(StepWords {
+            text: "Check the result".to_owned(),
+            detail: detail.to_owned(),
+            command: Some(format!("quorate check{}", facts.config_option())),
+        });
     }
-    script.line(of_backend(facts.view.kind).recovery_command(step, script)?);
+    let command = of_backend(facts.view.kind).recovery_command(step, member, facts)?;
+    let text = own_step(step, member).0;
     let detail = "It needs an administrator's token in the environment.";
-    Some((own_step(step, script).0, detail.to_owned()))
+    Some(match step {
+        Step::Restore => with_snapshot(text, detail, SnapshotUse::Command(&command), facts),
+        _ => StepWords {
+            text,
+            detail: detail.to_owned(),
+            command: Some(command),
+        },
+    })
 }
 
 pub(crate) fn snapshot_of_present() -> (String, String) {
@@ -250,29 +369,14 @@ pub(crate) fn recovery_notes(facts: &RecoveryFacts<'_>) -> Vec<String> {
     let recovery = facts.recovery;
     let mut notes = Vec::new();
     if !recovery.retired.is_empty() && facts.has_server {
-        notes.push("If the lost members return before any data is rewritten, the cluster recovers by itself and this plan ends. If one returns later, Quorate warns you: stop it, and move its data aside.".to_owned());
+        notes.push("If the lost members return before any data is rewritten, the cluster recovers by itself and this plan ends. If one returns later, Quorate raises an issue: keep it off.".to_owned());
     }
     if recovery.method != RecoveryMethod::Restore {
-        notes.push("No command deletes anything. The former data stays next to each data directory, in a folder with before-recovery in its name.".to_owned());
+        notes.push("No command deletes data. The former data stays in the folder .quorate of each data directory.".to_owned());
     }
     if recovery.method == RecoveryMethod::Restore {
         notes.push("The policies of that time return too. If Quorate's policy has changed since, write it again afterwards.".to_owned());
     }
     notes.extend(of_backend(facts.view.kind).recovery_notes(facts));
-    let is_fetched = recovery.method != RecoveryMethod::Restore
-        || facts.snapshot.is_some_and(|snapshot| snapshot.is_encrypted);
-    let file = facts.snapshot_file().filter(|_| is_fetched);
-    notes.extend(file.map(|file| format!("Afterwards delete {file} on every machine.")));
-    if facts.has_new_machines {
-        notes.push(
-            "Afterwards put the new addresses into the seeds in Quorate's configuration."
-                .to_owned(),
-        );
-    } else if !recovery.retired.is_empty() {
-        notes.push(
-            "Afterwards replace the machines that are gone for good in the seeds in Quorate's configuration."
-                .to_owned(),
-        );
-    }
     notes
 }

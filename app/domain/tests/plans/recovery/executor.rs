@@ -13,7 +13,8 @@ use quorate_model::{
 use super::{
     CLUSTER_ID, KINDS, MAJORITY_LOST, NOW, REVISION, Scene, both_goals, goal, has_seal, is_one_of,
     positions,
-    scripts::{commands, option},
+    scripts::{commands, option, value},
+    use_systemd,
 };
 use crate::{
     cluster::{Node, Process::Running},
@@ -78,6 +79,8 @@ impl Run {
         for kind in KINDS {
             let lost = Scene::new(kind, &MAJORITY_LOST, &[Running]);
             runs.extend(both_goals().map(|goal| Self::new(lost.clone(), &goal)));
+            let unit = lost.edited(use_systemd);
+            runs.extend(both_goals().map(|goal| Self::new(unit.clone(), &goal)));
             runs.push(Self::new(
                 Scene::new(kind, &[Running; 3], &[]),
                 &goal(None, Some("latest")),
@@ -220,9 +223,9 @@ impl Run {
             .iter()
             .find(|snapshot| scripts.concat().contains(&snapshot.sha256));
         if is_etcd {
-            let token = option(scripts[0], "--initial-cluster-token");
+            let token = value(scripts[0], "JOB");
             probe.cluster_id = Some(recovery::cluster_id_of(&probe.members, token));
-            let bump: u64 = option(scripts[0], "--bump-revision").parse().unwrap();
+            let bump: u64 = value(scripts[0], "REVISION_BUMP").parse().unwrap();
             probe.revision = Some(
                 bump + snapshot
                     .and_then(|snapshot| snapshot.origin.revision)
@@ -363,7 +366,12 @@ fn wrong_result_stops_the_plan_before_it_is_adopted() {
                 run.plan.current().unwrap().1,
                 &[Step::AwaitLeader]
             ));
-            let offered = run.plan.next_steps.last().unwrap();
+            let offered = run
+                .plan
+                .next_steps
+                .iter()
+                .find(|step| step.plan.is_some())
+                .unwrap();
             assert_eq!(offered.plan.as_ref(), Some(&run.plan.goal));
         }
     }
@@ -405,7 +413,12 @@ fn retired_member_that_returns_holds_up_every_later_step_until_it_is_off() {
 fn plan_stops_if_the_cluster_heals_before_the_rewrite() {
     for mut run in lost_runs().flat_map(Run::healed_at_each_step) {
         assert_eq!(run.poll(), Next::Stop(StopReason::Healed), "{:?}", run.plan);
-        assert_eq!(run.plan.next_steps, [], "no recovery is offered again");
+        for step in &run.plan.next_steps {
+            assert!(
+                matches!(step.plan, Some(Goal::Recover { undo: Some(_), .. })),
+                "only starting the stopped members is offered: {step:?}"
+            );
+        }
     }
 }
 
@@ -446,4 +459,37 @@ fn node_that_was_never_empty_is_not_rebuilt() {
     (run.probes[0], run.is_idle) = (run.recovered_at(&run.probes[0].address), true);
     assert_eq!(run.poll(), Next::Wait(WaitReason::Person));
     assert!(!run.plan.steps[empty].needs_confirmation);
+}
+
+#[test]
+fn unit_that_is_stopped_or_empty_needs_a_confirmation() {
+    let scene = Scene::new(Kind::Openbao, &MAJORITY_LOST, &[]).edited(use_systemd);
+    for (step, state) in [
+        (Step::Empty, NodeState::Empty),
+        (Step::Stop, NodeState::Stopped),
+    ] {
+        let mut run = Run::new(scene.clone(), &goal(None, Some("latest")));
+        run.run_to(positions(&run.plan, &[step])[0]);
+        run.is_idle = true;
+        for (state, is_contradicted) in [(NodeState::Sealed, true), (state, false)] {
+            run.probes[0].state = state;
+            assert_eq!(run.poll(), Next::Wait(WaitReason::Person), "{step:?}");
+            let evidence = StepEvidence {
+                view: &scene.view,
+                registration: &scene.state.registration,
+                group_table: None,
+                change: None,
+                maintenance: None,
+                is_listening: false,
+                probes: &run.probes,
+                has_upload: false,
+                not_allowed: &[],
+            };
+            assert_eq!(
+                plan::contradiction(&run.plan, &evidence).is_some(),
+                is_contradicted,
+                "{step:?}"
+            );
+        }
+    }
 }

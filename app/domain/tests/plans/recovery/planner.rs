@@ -1,11 +1,11 @@
 //! Sources, refusals and the order of steps, for every outage of clusters with up to seven members.
 
 use quorate_domain::recovery;
-use quorate_model::{Goal, Kind, Level, ReasonCode, RecoveryStep as Step, Task};
+use quorate_model::{Goal, Installation, Kind, Level, ReasonCode, RecoveryStep as Step, Task};
 
 use super::{
     KINDS, MAJORITY_LOST, NOW, SNAPSHOTS, Scene, both_goals, goal, has_seal, lag, members_at,
-    positions,
+    positions, templates, use_systemd,
 };
 use crate::cluster::{
     Node,
@@ -280,7 +280,7 @@ fn lying_survivor_chooses_neither_command_nor_machine() {
     }
     let reloaded = honest
         .clone()
-        .edited(|state| state.registration.hosts.recover = Some("other".to_owned()));
+        .edited(|state| templates(state).recover = Some("other".to_owned()));
     assert_ne!(reloaded.plan(&goal).digest, honest.plan(&goal).digest);
 }
 
@@ -306,6 +306,7 @@ fn survivor_takes_one_valid_new_address() {
         let goal = Goal::Recover {
             from: Some("n1".to_owned()),
             from_snapshot: None,
+            undo: None,
             with: with.split(' ').map(str::to_owned).collect(),
         };
         let plan = Scene::new(kind, &MAJORITY_LOST, &[]).preview(&goal).ok();
@@ -322,4 +323,22 @@ fn survivor_is_named_by_its_host() {
         steps("10.0.0.1"),
         steps(scene.cluster.nodes[0].id().as_str())
     );
+}
+
+#[test]
+fn saved_inspection_changes_scripts_but_not_the_digest() {
+    let scene = Scene::new(Kind::Etcd, &MAJORITY_LOST, &[]).edited(use_systemd);
+    let inspected = scene.clone().edited(|state| {
+        state.registration.hosts.installations.push(Installation {
+            host: "10.0.0.1".to_owned(),
+            program: "/usr/bin/etcd".to_owned(),
+            data_dir: "/srv/etcd".to_owned(),
+            ..Installation::default()
+        });
+    });
+    for goal in both_goals() {
+        let (before, after) = (scene.plan(&goal), inspected.plan(&goal));
+        assert_ne!(before.steps, after.steps);
+        assert_eq!(before.digest, after.digest);
+    }
 }

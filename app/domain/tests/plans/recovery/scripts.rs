@@ -6,13 +6,25 @@ use std::{
 };
 
 use quorate_domain::{health::ClusterState, plan, plan::Subject};
-use quorate_model::{Goal, HostCommands, Kind, Plan, PlanStepKind, RecoveryStep as Step, Task};
+use quorate_model::{ClusterHosts, Goal, Kind, Plan, PlanStepKind, RecoveryStep as Step, Task};
 
-use super::{KINDS, MAJORITY_LOST, REVISION, Scene, both_goals, goal, positions};
+use super::{
+    KINDS, MAJORITY_LOST, REVISION, Scene, both_goals, goal, positions, templates, use_systemd,
+};
 use crate::cluster::Process::{Running, Stopped};
 
 /// A syntax error in any quotes but the right ones.
 const HOSTILE: &str = "it's ) \"a `b";
+
+/// The removals of what a script has created itself.
+const OWN_FILES: [&str; 6] = [
+    r#"rm -f "$KEEP_OFF""#,
+    r#"rm -rf "$folder""#,
+    r#"rm -f "$SNAPSHOT""#,
+    r#"rmdir --ignore-fail-on-non-empty "${SNAPSHOT%/*}""#,
+    r#"rm -f "$JOB_DIR/snapshot""#,
+    r#"rm -rf "$JOB_DIR/new""#,
+];
 
 pub(super) fn commands<'a>(plan: &'a Plan, wanted: &[Step]) -> Vec<&'a str> {
     let steps = positions(plan, wanted)
@@ -26,6 +38,14 @@ pub(super) fn option<'a>(script: &'a str, name: &str) -> &'a str {
     words
         .nth(1)
         .unwrap_or_else(|| panic!("no {name} in {script}"))
+        .trim_matches('\'')
+}
+
+/// A variable at the top of a script.
+pub(super) fn value<'a>(script: &'a str, name: &str) -> &'a str {
+    let mut lines = script.lines();
+    let found = lines.find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
+    found.unwrap_or_else(|| panic!("no {name} in {script}"))
 }
 
 fn run(script: &str) -> Output {
@@ -34,8 +54,8 @@ fn run(script: &str) -> Output {
 
 fn make_hostile(state: &mut ClusterState) {
     let path = Some(format!("/srv/{HOSTILE}"));
+    templates(state).data_dir.clone_from(&path);
     let registration = &mut state.registration;
-    registration.hosts.data_dir.clone_from(&path);
     registration.ca_file.clone_from(&path);
     registration.config_file = path;
     let observation = state.observation.as_mut().unwrap();
@@ -52,12 +72,13 @@ fn make_hostile(state: &mut ClusterState) {
 }
 
 fn remove_host_commands(state: &mut ClusterState) {
-    state.registration.hosts = HostCommands::default();
+    state.registration.hosts = ClusterHosts::default();
 }
 
 #[test]
-fn every_manual_step_has_a_machine_and_a_valid_script_that_deletes_nothing() {
-    let edits: [fn(&mut ClusterState); 3] = [|_| (), make_hostile, remove_host_commands];
+fn every_manual_step_has_a_machine_and_a_valid_script_that_deletes_no_data() {
+    let edits: [fn(&mut ClusterState); 4] =
+        [|_| (), make_hostile, remove_host_commands, use_systemd];
     let mut scripts = BTreeSet::new();
     for (kind, edit) in KINDS
         .into_iter()
@@ -82,11 +103,16 @@ fn every_manual_step_has_a_machine_and_a_valid_script_that_deletes_nothing() {
     }
     assert!(scripts.iter().any(|script| script.contains("`b")));
     for script in &scripts {
-        let mut words = script.split(|character: char| !character.is_alphanumeric());
-        assert!(
-            !words.any(|word| ["rm", "rmdir", "unlink"].contains(&word)),
-            "{script}"
-        );
+        for line in script.lines() {
+            let mut words = line.split(|character: char| !character.is_alphanumeric());
+            let deletes = words.any(|word| ["rm", "rmdir", "unlink"].contains(&word));
+            assert!(
+                !deletes || OWN_FILES.iter().any(|own| line.contains(own)),
+                "{line}"
+            );
+        }
+        // The shell does not parse a here-document.
+        let script = script.replace("<<'END_OF_QUORATE_SCRIPT'", "");
         let parsed = Command::new("sh")
             .args(["-n", "-c", script.as_str()])
             .status();
@@ -95,14 +121,16 @@ fn every_manual_step_has_a_machine_and_a_valid_script_that_deletes_nothing() {
 }
 
 #[test]
-fn running_node_is_stopped_before_its_data_moves_even_without_a_stop_command() {
-    let scene = Scene::new(Kind::Openbao, &MAJORITY_LOST, &[]).edited(remove_host_commands);
+fn no_data_moves_without_a_stop_command() {
+    let scene =
+        Scene::new(Kind::Openbao, &MAJORITY_LOST, &[]).edited(|state| templates(state).stop = None);
     let plan = scene.plan(&goal(None, Some("latest")));
     for script in commands(&plan, &[Step::Retire, Step::Empty, Step::Load]) {
-        let (before_move, _) = script.split_once("mv ").unwrap();
+        let output = run(&script.replace("echo sudo", "true"));
+        let error = String::from_utf8_lossy(&output.stderr);
         assert!(
-            before_move.contains("REPLACE_WITH_STOP_COMMAND"),
-            "{script}"
+            !output.status.success() && error.contains("Fill in STOP_COMMAND"),
+            "{output:?}"
         );
     }
 }
@@ -125,22 +153,15 @@ fn etcd_members_are_restored_with_one_file_token_and_list_and_a_higher_revision(
             .unwrap();
         assert_eq!(scripts.len(), voters);
         for (script, node) in scripts.iter().zip(nodes) {
-            let file = option(script, "restore");
-            assert!(
-                script.contains(&format!("{}  {file}", snapshot.sha256)),
-                "{script}"
-            );
-            assert_eq!(option(script, "--name"), node.id().0);
-            assert_eq!(
-                option(script, "--initial-advertise-peer-urls"),
-                node.address()
-            );
-            assert_eq!(option(script, "--initial-cluster"), list.join(","));
-            for shared in ["restore", "--initial-cluster-token", "--bump-revision"] {
-                assert_eq!(option(script, shared), option(scripts[0], shared));
+            assert_eq!(value(script, "SNAPSHOT_SHA256"), snapshot.sha256);
+            assert_eq!(value(script, "MEMBER_NAME"), node.id().0);
+            assert_eq!(value(script, "RAFT_ADDRESS"), node.address());
+            assert_eq!(value(script, "PEERS"), list.join(","));
+            for shared in ["JOB", "REVISION_BUMP"] {
+                assert_eq!(value(script, shared), value(scripts[0], shared));
             }
-            assert!(option(script, "--bump-revision").parse::<u64>().unwrap() > REVISION);
-            for needed in ["sha256sum -c", "--mark-compacted", "chown -R"] {
+            assert!(value(script, "REVISION_BUMP").parse::<u64>().unwrap() > REVISION);
+            for needed in ["sha256sum -c", "--mark-compacted", "as_owner"] {
                 assert!(script.contains(needed), "{script}");
             }
         }
@@ -148,15 +169,14 @@ fn etcd_members_are_restored_with_one_file_token_and_list_and_a_higher_revision(
 }
 
 #[test]
-fn script_of_an_earlier_plan_finds_another_file_at_its_path() {
+fn script_finds_only_the_snapshot_of_its_own_plan() {
     let scene = Scene::new(Kind::Etcd, &[Stopped; 3], &[]);
     let [old, new] = ["old", "new"].map(|id| scene.plan(&goal(None, Some(id))));
-    let file = option(commands(&old, &[Step::Rewrite])[0], "restore");
-    let fetch = commands(&new, &[Step::Fetch])[0];
-    assert!(
-        fetch.contains(&format!("mv -f {file}.new {file}\n")),
-        "{fetch}"
-    );
+    for script in commands(&old, &[Step::Rewrite]) {
+        let file = value(script, "SNAPSHOT");
+        assert!(commands(&old, &[Step::Fetch])[0].contains(file));
+        assert!(!commands(&new, &[Step::Fetch])[0].contains(file));
+    }
 }
 
 #[test]
@@ -184,7 +204,7 @@ fn hostile_names_and_addresses_reach_no_command() {
             .flat_map(move |value| [(kind, value, false), (kind, value, true)])
     }) {
         let scene = Scene::new(kind, &[Running; 3], &[]).edited(|state| {
-            state.registration.hosts.join = Some("ssh {host} start {name} {options}".to_owned());
+            templates(state).join = Some("ssh {host} start {name} {options}".to_owned());
             let members = &mut state
                 .observation
                 .as_mut()
@@ -203,25 +223,25 @@ fn hostile_names_and_addresses_reach_no_command() {
             }
             state.memory.lineage.voters.clone_from(members);
         });
-        let subject = Subject {
-            view: &scene.view,
-            registration: &scene.state.registration,
-            group_table: None,
-            groups: &[],
-        };
-        let others =
-            [&replace, &Goal::restart(None)].map(|goal| plan::plan(goal, &subject).unwrap());
-        let plans = both_goals()
-            .map(|goal| scene.plan(&goal))
-            .into_iter()
-            .chain(others);
-        for script in plans
-            .flat_map(|plan| plan.steps)
-            .filter_map(|step| step.command)
-        {
-            // That line writes JSON to a file.
-            let mut lines = script.lines().filter(|line| !line.starts_with("printf "));
-            assert!(!lines.any(|line| line.contains("evil")), "{script}");
+        for scene in [scene.clone().edited(use_systemd), scene] {
+            let subject = Subject {
+                view: &scene.view,
+                registration: &scene.state.registration,
+                group_table: None,
+                groups: &[],
+            };
+            let others =
+                [&replace, &Goal::restart(None)].map(|goal| plan::plan(goal, &subject).unwrap());
+            let plans = both_goals()
+                .map(|goal| scene.plan(&goal))
+                .into_iter()
+                .chain(others);
+            for script in plans
+                .flat_map(|plan| plan.steps)
+                .filter_map(|step| step.command)
+            {
+                assert!(!script.contains("evil"), "{script}");
+            }
         }
     }
 }
@@ -231,8 +251,8 @@ fn restart_with_a_placeholder_runs_nothing() {
     let echo = Some("echo ran");
     for (stop, start) in [(echo, None), (None, echo)] {
         let scene = Scene::new(Kind::Etcd, &[Running; 3], &[]).edited(|state| {
-            state.registration.hosts.stop = stop.map(str::to_owned);
-            state.registration.hosts.start = start.map(str::to_owned);
+            templates(state).stop = stop.map(str::to_owned);
+            templates(state).start = start.map(str::to_owned);
         });
         let subject = Subject {
             view: &scene.view,
@@ -258,11 +278,14 @@ fn restart_with_a_placeholder_runs_nothing() {
 #[test]
 fn name_of_an_agent_chooses_no_directory_to_move() {
     for (template, expected) in [
-        ("/var/lib/{name}", "\ndata=REPLACE_WITH_DATA_DIRECTORY\n"),
-        ("/var/lib/kv", "\ndata=/var/lib/kv\n"),
+        (
+            "/var/lib/{name}",
+            "\nDATA_DIR=REPLACE_WITH_DATA_DIRECTORY\n",
+        ),
+        ("/var/lib/kv", "\nDATA_DIR=/var/lib/kv\n"),
     ] {
         let scene = Scene::new(Kind::Agent, &MAJORITY_LOST, &[])
-            .edited(|state| state.registration.hosts.data_dir = Some(template.to_owned()));
+            .edited(|state| templates(state).data_dir = Some(template.to_owned()));
         let plan = scene.plan(&goal(Some("n1"), None));
         let script = commands(&plan, &[Step::Retire])[0];
         assert!(script.contains(expected), "{script}");

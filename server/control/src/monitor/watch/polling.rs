@@ -212,7 +212,10 @@ impl ClusterMonitor {
 
     /// From the next poll on, these addresses are polled too while no node reports the membership.
     pub(crate) fn fall_back_to(&self, addresses: Vec<url::Url>) {
-        *self.new_fallback.lock() = Some(addresses);
+        self.new_fallback
+            .lock()
+            .get_or_insert_default()
+            .extend(addresses);
     }
 
     /// Judges a poll as the loop does, but reports and saves nothing. Returns the poll with the
@@ -280,6 +283,7 @@ impl StateQueue {
             membership,
             summary: Some(summary),
             addresses,
+            ..SavedClusterState::default()
         }));
     }
 }

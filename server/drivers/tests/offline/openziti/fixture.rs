@@ -11,7 +11,7 @@ use quorate_domain::{
 use quorate_driver_api::{Applied, Driver, SnapshotTarget};
 use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{
-    Action, Check, ClusterName, ClusterView, HostCommands, Kind, Level, Observation, OpenWork,
+    Action, Check, ClusterHosts, ClusterName, ClusterView, Kind, Level, Observation, OpenWork,
     ReasonCode, Registration, Thresholds,
 };
 use quorate_test_base::wait;
@@ -83,7 +83,7 @@ pub fn view_of(observation: Observation) -> ClusterView {
         read_only: false,
         ca_file: None,
         tls_server_name: None,
-        hosts: HostCommands::default(),
+        hosts: ClusterHosts::default(),
     };
     let at = observation.taken_at;
     let memory = remember(

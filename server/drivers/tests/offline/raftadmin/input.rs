@@ -8,6 +8,7 @@ use std::{
 };
 
 use prost::Message;
+use quorate_driver_api::{Depth, PollContext};
 use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{Answer as NodeAnswer, Note, Secret};
 use quorate_test_base::ports;
@@ -279,4 +280,31 @@ async fn ignores_response_of_shared_address() {
     }
     // Only the leader responds as itself.
     assert_eq!(claims(&observation), ["a"]);
+}
+
+#[tokio::test]
+async fn other_cluster_at_retired_seed_is_not_followed() {
+    let ours = RecordedCluster::start().await;
+    let theirs = RecordedCluster::start().await;
+    let first_poll = async |member: &str, address: String| {
+        let context = PollContext {
+            addresses: serde_json::from_value(serde_json::json!({ member: address })).unwrap(),
+            fallback: Some(vec![address.parse().unwrap()]),
+            ..PollContext::default()
+        };
+        let driver = driver(theirs.seeds(&["a"]));
+        driver
+            .poll(Depth::Complete, &context, POLL_TIMEOUT)
+            .await
+            .membership
+    };
+    let found = first_poll("b", ours.nodes["b"].seed()).await.unwrap();
+    assert_eq!(
+        found.member(&id("a")).unwrap().address,
+        ours.nodes["a"].address
+    );
+    assert_eq!(
+        first_poll("down", "http://127.0.0.1:1".to_owned()).await,
+        None
+    );
 }

@@ -20,6 +20,7 @@ pub struct Section<const N: usize>(&'static str);
 // `recovery::etcd::documented` runs those that need Quorate.
 pub const WITH_QUORATE: Section<1> = Section("Recover with Quorate");
 pub const CHOOSE_SOURCE: Section<1> = Section("Choose the source");
+pub const UNDO: Section<1> = Section("Undo a recovery");
 pub const WITHOUT_SERVER: Section<1> = Section("If Quorate is down too");
 pub const RUNBOOK: Section<1> = Section("Prepare while the cluster is healthy");
 const OPENBAO_SURVIVOR: Section<4> = Section("OpenBao and Vault: recover a survivor");
@@ -50,6 +51,7 @@ fn every_block_belongs_to_a_tested_section() {
     let tested = [
         WITH_QUORATE.blocks().len(),
         CHOOSE_SOURCE.blocks().len(),
+        UNDO.blocks().len(),
         WITHOUT_SERVER.blocks().len(),
         RUNBOOK.blocks().len(),
         OPENBAO_SURVIVOR.blocks().len(),

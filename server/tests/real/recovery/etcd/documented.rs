@@ -6,7 +6,7 @@ use super::start;
 use crate::{
     plans::machines::Etcd,
     recovery::{
-        documented::{CHOOSE_SOURCE, RUNBOOK, WITH_QUORATE, WITHOUT_SERVER},
+        documented::{CHOOSE_SOURCE, RUNBOOK, UNDO, WITH_QUORATE, WITHOUT_SERVER},
         follow::Administrator,
     },
 };
@@ -46,6 +46,10 @@ async fn documented_commands_start_both_kinds_of_recovery() {
 
     admin.write_past_snapshot().await;
     recover(&mut admin, from_snapshot).await;
+
+    let [undo] = UNDO.blocks();
+    let undo = undo.replace("PLAN", admin.plan["id"].as_str().unwrap());
+    recover(&mut admin, &undo).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -55,7 +59,10 @@ async fn documented_commands_need_no_server() {
     let mut admin = start(Etcd::shape()).await;
     run(&mut admin, print_runbook).await;
     let runbook = run(&mut admin, "cat runbook.txt").await;
-    assert!(runbook.contains("etcdutl snapshot restore"), "{runbook}");
+    assert!(
+        runbook.contains("WANTED_TOOL='etcdutl ") && runbook.contains(" snapshot restore "),
+        "{runbook}"
+    );
 
     admin.store_snapshot().await;
     let survivor = admin.lose_majority().await;

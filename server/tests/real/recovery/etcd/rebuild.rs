@@ -1,6 +1,6 @@
 //! Mistakes and complications when all members are restored from a snapshot.
 
-use std::{fs, time::Duration};
+use std::{fs, path::Path, time::Duration};
 
 use quorate_test_base::wait;
 use quorate_test_console::console;
@@ -31,31 +31,34 @@ async fn restore_two(admin: &mut Administrator<Etcd>) -> (String, String) {
     admin.take_over_rewrite().await
 }
 
-/// Restores all members without the options that start with one of these prefixes.
-async fn restore_without(admin: &mut Administrator<Etcd>, prefixes: &[&str]) {
+const REVISION_OPTIONS: &str = r#"--bump-revision "$REVISION_BUMP" --mark-compacted"#;
+
+/// Restores all members without these parts of their scripts.
+async fn restore_without(admin: &mut Administrator<Etcd>, parts: &[&str]) {
     for _ in 0..3 {
         let (_, script) = admin.take_over_rewrite().await;
-        let mut edited = String::new();
-        for line in script.lines() {
-            if !prefixes
-                .iter()
-                .any(|prefix| line.trim().starts_with(prefix))
-            {
-                edited += &format!("{line}\n");
-            } else if !line.ends_with('\\') {
-                // The command ends here.
-                edited.push('\n');
-            }
-        }
-        assert_ne!(edited.trim(), script.trim());
-        admin.site.hooks.run(&edited).await;
+        let script = parts
+            .iter()
+            .fold(script, |script, part| edited(&script, part, ""));
+        admin.site.hooks.run(&script).await;
     }
 }
 
-/// The word after these words, without quotes.
-fn word_after<'a>(script: &'a str, words: &str) -> &'a str {
-    let (_, rest) = script.split_once(&format!("{words} ")).expect(words);
-    rest.split_whitespace().next().unwrap().trim_matches('\'')
+fn edited(script: &str, old: &str, new: &str) -> String {
+    assert!(script.contains(old), "{old}: {script}");
+    script.replace(old, new)
+}
+
+/// The script checks the planned snapshot, and restores this one.
+fn with_snapshot(script: &str, file: &Path) -> String {
+    let other = format!("build_member {}", file.display());
+    edited(script, r#"build_member "$JOB_DIR/snapshot""#, &other)
+}
+
+/// A variable at the top of a script, without quotes.
+fn value<'a>(script: &'a str, name: &str) -> &'a str {
+    let (_, rest) = script.split_once(&format!("\n{name}=")).expect(name);
+    rest.lines().next().unwrap().trim_matches('\'')
 }
 
 async fn revision(cluster: &Cluster) -> u64 {
@@ -91,7 +94,14 @@ async fn r10_quorate_signs_in_again_after_the_restore() {
 #[tokio::test(flavor = "multi_thread")]
 async fn r14_restore_with_only_data_dir_stops_the_plan() {
     let mut admin = start_going_back().await;
-    restore_without(&mut admin, &["--name", "--initial-", "--bump-"]).await;
+    let options = [
+        r#"--name "$MEMBER_NAME""#,
+        r#"--initial-cluster "$PEERS""#,
+        r#"--initial-advertise-peer-urls "$RAFT_ADDRESS""#,
+        r#"--initial-cluster-token "$JOB""#,
+        REVISION_OPTIONS,
+    ];
+    restore_without(&mut admin, &options).await;
     admin.stop_and_repeat("other members").await;
 }
 
@@ -100,7 +110,7 @@ async fn r14_changed_file_fails_before_data_is_moved() {
     let mut admin = start_going_back().await;
     admin.follow_to("rewrite").await;
     let script = admin.step()["command"].as_str().unwrap().to_owned();
-    let file = word_after(&script, "snapshot restore");
+    let file = value(&script, "SNAPSHOT");
     let original = fs::read(file).unwrap();
     let mut changed = original.clone();
     changed[original.len() / 2] ^= 1;
@@ -112,7 +122,10 @@ async fn r14_changed_file_fails_before_data_is_moved() {
     let entries = || fs::read_dir(&folder).unwrap().count();
     let before = (database(), entries());
     let output = admin.site.hooks.try_run(&script).await.unwrap_err();
-    assert!(output.contains("FAILED"), "{output}");
+    assert!(
+        output.contains("The snapshot of this plan is not in"),
+        "{output}"
+    );
     assert!(before == (database(), entries()), "data was moved");
     admin.assert_stays().await;
 
@@ -127,10 +140,7 @@ async fn r15_member_from_another_snapshot_stops_the_plan() {
     // The members run until the administrator carries out the first step.
     let later = admin.etcd().save_snapshot("n1");
     let (_, script) = restore_two(&mut admin).await;
-    let planned = word_after(&script, "snapshot restore");
-    let (checks, restore) = script.split_once("snapshot restore").unwrap();
-    let restore = restore.replace(planned, later.to_str().unwrap());
-    let script = format!("{checks}snapshot restore{restore}");
+    let script = with_snapshot(&script, &later);
     admin.site.hooks.run(&script).await;
     admin.stop_and_repeat("revision").await;
 }
@@ -139,11 +149,10 @@ async fn r15_member_from_another_snapshot_stops_the_plan() {
 async fn r15_member_that_starts_empty_stops_the_plan() {
     let mut admin = start_going_back().await;
     let (name, script) = restore_two(&mut admin).await;
-    let as_printed = |option: &str| format!("{option}={}", word_after(&script, option));
     let cluster = admin.etcd();
     cluster.shape.options = vec![
-        as_printed("--initial-cluster"),
-        as_printed("--initial-cluster-token"),
+        format!("--initial-cluster={}", value(&script, "PEERS")),
+        format!("--initial-cluster-token={}", value(&script, "JOB")),
         "--initial-cluster-state=new".to_owned(),
     ];
     cluster.lose_disk(&name);
@@ -155,7 +164,7 @@ async fn r15_member_that_starts_empty_stops_the_plan() {
 async fn r16_restore_without_revision_bump_stops_the_plan() {
     let mut admin = start_going_back().await;
     let before = revision(admin.etcd()).await;
-    restore_without(&mut admin, &["--bump-"]).await;
+    restore_without(&mut admin, &[REVISION_OPTIONS]).await;
     admin.stop_and_repeat("is too low").await;
     assert!(revision(admin.etcd()).await > before + 1_000_000);
 }
@@ -214,6 +223,8 @@ async fn restore_into_a_wrong_directory_is_no_success() {
         assert_eq!(admin.site.hooks.stopped, [""; 0]);
         assert_eq!(admin.site.confirm(&admin.plan).await.0, 200);
     }
+    // The restore has the same check. Quorate must also notice it if somebody takes that out.
+    restore_without(&mut admin, &["  check_directory\n"]).await;
     admin.follow_to_end("stopped").await;
     assert!(
         admin.plan["outcome"].to_string().contains("data_dir"),
@@ -238,8 +249,7 @@ async fn all_members_from_a_later_snapshot_stop_the_plan() {
     let later = admin.etcd().save_snapshot("n1");
     for _ in 0..3 {
         let (_, script) = admin.take_over_rewrite().await;
-        let planned = format!("restore {}", word_after(&script, "snapshot restore"));
-        let script = script.replace(&planned, &format!("restore {}", later.display()));
+        let script = with_snapshot(&script, &later);
         admin.site.hooks.run(&script).await;
     }
     admin

@@ -29,7 +29,10 @@ fn source<'a>(options: &'a Value, name: &str) -> &'a Value {
 async fn bring_back(admin: &mut Administrator<Etcd>, names: &[&str]) {
     for name in names {
         let data = admin.etcd().dir().join(name).display().to_string();
-        let script = format!("mv {data}.before-recovery.*/member {data} && machine start {name}");
+        // A plan moves it only once.
+        let script = format!(
+            "[ -d {data}/member ] || mv {data}/.quorate/*/former/member {data} && machine start {name}"
+        );
         admin.site.hooks.run(&script).await;
     }
     let have_leader = async |cluster: &Cluster| {

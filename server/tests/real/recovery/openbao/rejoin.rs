@@ -167,10 +167,10 @@ async fn rebuild_with_early_voters(early: &[&str]) {
     for machine in early {
         admin.machines().start(machine).await;
     }
-    let restore = "bao operator raft snapshot restore";
+    let restore = r#"as_owner "$PROGRAM" operator raft snapshot restore"#;
     let voters = early.len() + 1;
     let delayed = format!(
-        "all_vote() {{ [ $(bao operator raft list-peers | grep -c true) = {voters} ]; }}\nawait all_vote\n{restore}"
+        "all_vote() {{ [ $(bao operator raft list-peers | grep -c true) = {voters} ]; }}\nwait_until all_vote\n{restore}"
     );
     let script = admin.step()["command"].as_str().unwrap().to_owned();
     assert!(script.contains(restore), "{script}");

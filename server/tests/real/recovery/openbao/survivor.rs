@@ -178,7 +178,7 @@ async fn r04_survivor_is_saved_before_its_data_is_destroyed() {
     // The commands so far have only moved data.
     for name in others(&survivor) {
         let data = admin.cluster().node(name).data_dir().display().to_string();
-        let find_copy = format!("test -s {data}.before-recovery.*/raft/raft.db");
+        let find_copy = format!("test -s {data}/.quorate/*/former/raft/raft.db");
         admin.site.hooks.run(&find_copy).await;
     }
 

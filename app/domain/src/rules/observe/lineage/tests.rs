@@ -260,3 +260,57 @@ fn only_separate_leaders_are_a_split() {
         assert_eq!(accepting(&view), Level::Refuse);
     }
 }
+
+fn under_systemd(cluster: TestCluster) -> ClusterView {
+    let cluster = cluster.poll();
+    let mut state = cluster.state();
+    state.registration.kind = Kind::Etcd;
+    state.registration.hosts.deployment = quorate_model::Deployment::Systemd {
+        unit: "etcd".to_owned(),
+    };
+    crate::view::render(&state, cluster.at)
+}
+
+#[test]
+fn each_former_voter_has_a_script_except_in_lists() {
+    let n3 = Note::FormerVoter {
+        address: N2.replace("n2", "n3"),
+        has_data: None,
+    };
+    let view = under_systemd(recovered().note(former_voter(Some(true))).note(n3));
+    let issue = &view.issues[0];
+    assert_eq!(issue.next_steps.len(), 2);
+    for (step, name) in issue.next_steps.iter().zip(["n2", "n3"]) {
+        assert!(step.has_script() && step.text.contains(name), "{step:?}");
+    }
+    for step in issue.without_scripts("blue").next_steps {
+        assert!(step.command.is_none() && step.text.contains("show blue --scripts"));
+    }
+}
+
+#[test]
+fn second_cluster_of_retired_nodes_is_kept_off() {
+    for (has_data, code) in [
+        (true, IssueCode::FormerVoterRunning),
+        (false, IssueCode::TwoClusters),
+    ] {
+        let addresses = vec![N2.replace("n2", "n1"), N2.to_owned()];
+        let cluster = recovered().note(former_voter(Some(has_data)));
+        let view = under_systemd(cluster.note(Note::TwoClusters { addresses }));
+        assert_eq!(view.issues[0].code, code);
+        assert!(view.issues[0].next_steps[0].has_script());
+        assert!(!format!("{:?}", view.issues).contains("[[clusters]]"));
+    }
+}
+
+#[test]
+fn later_recovery_keeps_former_voters_that_it_does_not_adopt() {
+    let former = recovered()
+        .memory
+        .lineage
+        .with_former_voters(&[], &[N2.to_owned()]);
+    assert_eq!(
+        former.iter().map(|voter| &voter.name).collect::<Vec<_>>(),
+        ["n3"]
+    );
+}

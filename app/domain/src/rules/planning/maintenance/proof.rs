@@ -113,17 +113,22 @@ pub fn observe(maintenance: &mut Maintenance, sightings: &[Sighting]) {
     }
 }
 
-/// If all members still have their old process, one of the IDs is that of another machine.
-fn has_new_boot_id(maintenance: &Maintenance) -> bool {
+/// Whether the caller has given another boot ID at the end than at the start.
+#[must_use]
+pub fn is_reboot_reported(maintenance: &Maintenance) -> bool {
     let ids = maintenance
         .request
         .boot_id
         .as_ref()
         .zip(maintenance.end_boot_id.as_ref());
+    ids.is_some_and(|(before, after)| !is_same_id(before, after))
+}
+
+/// If all members still have their old process, one of the IDs is that of another machine.
+fn has_new_boot_id(maintenance: &Maintenance) -> bool {
     let may_be_new =
         |member: &MaintainedMember| member.restart.is_some() || member.instance.is_none();
-    ids.is_some_and(|(before, after)| !is_same_id(before, after))
-        && maintenance.members.iter().any(may_be_new)
+    is_reboot_reported(maintenance) && maintenance.members.iter().any(may_be_new)
 }
 
 /// The kernel writes a boot ID with hyphens, and systemd without.

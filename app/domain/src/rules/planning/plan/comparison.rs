@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use quorate_model::{
-    ChangeState, ClusterView, Deviation, Goal, MemberId, MemberView, Plan, PlanStep, PlanStepState,
-    Role, Task,
+    ChangeState, ClusterView, Deviation, Goal, MemberId, MemberState, MemberView, Plan, PlanStep,
+    PlanStepState, Role, Task,
 };
 
 use super::evidence::StepChange;
@@ -180,6 +180,22 @@ impl<'a> Comparison<'a> {
             .unwrap_or(&member.address)
             .clone();
         Deviation::Joined { name, address }
+    }
+
+    /// Whether a member works at the address of a new one, and was down or had another role in the preview.
+    /// Nobody has approved emptying it in this state.
+    pub(super) fn is_back_in_place(self, member: &MemberView) -> bool {
+        let has_changed = self.plan.before.members.iter().any(|before| {
+            let has_worked = matches!(before.state, MemberState::InStep | MemberState::CatchingUp);
+            before.id == member.id && (!has_worked || before.role != member.role)
+        });
+        let mut added = self
+            .remaining()
+            .filter_map(|step| step.task.added_address());
+        has_changed
+            && member.is_available()
+            && !self.view.is_unsafe(&member.id)
+            && added.any(|address| is_new_node_at(self.view, member, address))
     }
 
     fn rejoined(self) -> Option<usize> {

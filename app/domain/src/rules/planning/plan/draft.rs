@@ -1,10 +1,11 @@
 //! A plan while it is made: its steps so far, and the cluster as they would leave it.
 
 use quorate_model::{
-    Action, Check, ClusterView, Level, MemberId, PeerAddress, PlanStep, PlanStepKind, Quorum,
-    ReasonCode, Registration, Task,
+    Action, Check, ClusterView, Level, MachineTask, MemberId, PeerAddress, PlanStep, PlanStepKind,
+    Quorum, ReasonCode, Registration, Task,
 };
 
+use super::tasks;
 use crate::{
     rules::{
         planning::{
@@ -86,8 +87,19 @@ impl<'a> Draft<'a> {
         };
         (step.text, step.detail) =
             text::step_text(&step, label, &self.view, self.registration, version);
-        step.command = text::step_command(&step, &self.view, self.registration);
         self.steps.push(step);
+    }
+
+    /// Gives the last step its work on a machine.
+    pub(super) fn assign(&mut self, task: MachineTask) {
+        if let Some(step) = self.steps.last_mut() {
+            step.needs_confirmation |= tasks::is_systemd(self.registration)
+                && matches!(
+                    step.task,
+                    Task::Check | Task::StartNode { .. } | Task::StopNode
+                );
+            tasks::assign(step, task, self.registration);
+        }
     }
 
     /// Requires that the checks of a single change pass in the present state of the draft.

@@ -12,11 +12,11 @@ use quorate_model::{
 use super::{
     evidence::{StepChange, StepEvidence},
     has_other_members,
+    tasks::is_systemd,
 };
 use crate::{
     rules::{
         planning::{
-            change::is_new_node_at,
             maintenance,
             maintenance::Stop,
             plan::{
@@ -31,6 +31,7 @@ use crate::{
 };
 
 mod recovery;
+mod undo;
 
 /// How long a member of one of many groups must be in sync, in milliseconds. Their plan may have
 /// hundreds of such steps.
@@ -94,6 +95,18 @@ pub fn next(plan: &Plan, evidence: &StepEvidence<'_>, now: Timestamp) -> Next {
         return executor.while_running(change);
     }
     within_time(plan, executor.decide(), now)
+}
+
+/// What Quorate observes against a person's confirmation of the current step.
+#[must_use]
+pub fn contradiction(plan: &Plan, evidence: &StepEvidence<'_>) -> Option<String> {
+    match &plan.current()?.1.task {
+        // The next step would fail, and a voter may have left already.
+        Task::StartNode { address } if is_systemd(evidence.registration) => {
+            (!evidence.is_listening).then(|| text::not_listening(address))
+        }
+        _ => super::recovery::contradiction(plan, evidence),
+    }
 }
 
 /// Turns a wait into a stop once the current step has used up its time.
@@ -178,6 +191,13 @@ impl Executor<'_> {
         };
         match &step.task {
             Task::Snapshot => self.change(Action::Snapshot),
+            Task::Check => {
+                let joined = self.comparison().new_member(step).or_else(|| self.member());
+                finish_if(
+                    joined.is_some_and(|member| member.answering),
+                    WaitReason::Person,
+                )
+            }
             Task::StartNode { address } => self.start_node(address),
             Task::AddLearner { address } | Task::Join { address } => self.add(address),
             // It has run, so nobody may empty it.
@@ -227,7 +247,9 @@ impl Executor<'_> {
                     .issues
                     .iter()
                     .filter(|issue| issue.member == step.member_id);
-                if own.any(|issue| issue.code == IssueCode::RemovedStillRunning) {
+                if step.needs_confirmation
+                    || own.any(|issue| issue.code == IssueCode::RemovedStillRunning)
+                {
                     Next::Wait(WaitReason::Person)
                 } else {
                     finish_if(self.has_held(STOPPED_MS), WaitReason::Settling)
@@ -398,11 +420,21 @@ impl Executor<'_> {
 
     /// With `retry_join` and auto-unseal, the start is what makes a node join, so the checks apply to it.
     fn start_node(&self, address: &str) -> Next {
-        if self.comparison().new_member(self.step).is_some() {
+        // A removed node that is still connected may be listed as a learner.
+        let may_be_old = self.step.needs_confirmation
+            && self
+                .view
+                .kind
+                .membership_rules()
+                .learners
+                .lists_connected_nodes();
+        let joined = self.comparison().new_member(self.step);
+        if joined.is_some_and(|member| member.votes() || !may_be_old) {
             return Next::Finish(None);
         }
         let may_join = self.view.kind.membership_rules().join.may_need_unseal();
-        if !self.evidence.is_listening {
+        // Under systemd, the script stops and empties whatever runs there.
+        if !self.evidence.is_listening || is_systemd(self.evidence.registration) {
             let checks = check_change(self.view, &self.addition(address));
             let obstacle = self
                 .obstacle(&checks, &self.view.quorum)
@@ -447,17 +479,8 @@ impl Executor<'_> {
             }
             return Next::Finish(Some(member.id.clone()));
         }
-        let is_start = |step: &PlanStep| {
-            matches!(step.task, Task::StartNode { .. }) && step.brings_in_member_of(self.step)
-        };
-        if self
-            .evidence
-            .change
-            .is_some_and(|change| change.has_found_data)
-            && self.step.attempt < MAX_ATTEMPTS
-            && let Some(start) = self.plan.steps.iter().position(is_start)
-        {
-            return Next::Reopen(start);
+        if let Some(next) = self.after_start() {
+            return next;
         }
         match (self.change(self.addition(address)), &self.step.task) {
             (Next::Start(_), Task::Join { .. }) => Next::Wait(WaitReason::Person),
@@ -466,6 +489,30 @@ impl Executor<'_> {
                 Next::Stop(StopReason::Deviation(Deviation::Left(address.to_owned())))
             }
             (other, _) => other,
+        }
+    }
+
+    /// What the start of the new node means for the step that adds it; `None` if that can go on.
+    fn after_start(&self) -> Option<Next> {
+        let (at, start) = self.plan.steps.iter().enumerate().find(|(_, step)| {
+            matches!(step.task, Task::StartNode { .. }) && step.brings_in_member_of(self.step)
+        })?;
+        let is_systemd = is_systemd(self.evidence.registration);
+        match self.evidence.change {
+            // A confirmation has ended the start, without the time to join by itself.
+            None => {
+                let since = self.step.started_at.unwrap_or(self.now);
+                let is_early = is_systemd && self.now.since(since) < JOINS_WITHIN_MS;
+                is_early.then_some(Next::Wait(WaitReason::Progress(None)))
+            }
+            Some(change) if !change.has_found_data => None,
+            // The data may be the leader's already.
+            Some(_) if is_systemd && !self.has_held(JOINS_WITHIN_MS) => {
+                Some(Next::Wait(WaitReason::Settling))
+            }
+            // The script empties a node once for each plan, so a third run cannot help.
+            Some(_) if is_systemd && start.attempt > 0 => None,
+            Some(_) => (self.step.attempt < MAX_ATTEMPTS).then_some(Next::Reopen(at)),
         }
     }
 
@@ -500,16 +547,11 @@ impl Executor<'_> {
             return Next::Finish(None);
         };
         // An emptied node with a fixed ID takes its own place. The plan would remove it, and empty it again.
-        let mut added = self
-            .comparison()
-            .remaining()
-            .filter_map(|step| step.task.added_address());
-        if member.is_available()
-            && !self.view.is_unsafe(&member.id)
-            && self.evidence.change.is_none()
-            && added.any(|address| is_new_node_at(self.view, member, address))
-        {
-            if self.may_have_rejoined(member) {
+        if self.evidence.change.is_none() && self.comparison().is_back_in_place(member) {
+            let rules = self.view.kind.membership_rules();
+            if rules.ids.can_be_reused()
+                && (member.votes() || !rules.learners.lists_connected_nodes())
+            {
                 return Next::Finish(None);
             }
             if member.votes() {
@@ -517,17 +559,6 @@ impl Executor<'_> {
             }
         }
         self.change_of_follower(Action::Remove { member: self.id() })
-    }
-
-    /// Whether a member that works was down or had another role in the preview, and can keep its ID when emptied.
-    fn may_have_rejoined(&self, member: &MemberView) -> bool {
-        let rules = self.view.kind.membership_rules();
-        let is_member = member.votes() || !rules.learners.lists_connected_nodes();
-        let has_changed = self.plan.before.members.iter().any(|before| {
-            let has_worked = matches!(before.state, MemberState::InStep | MemberState::CatchingUp);
-            before.id == member.id && (!has_worked || before.role != member.role)
-        });
-        rules.ids.can_be_reused() && is_member && has_changed
     }
 
     fn has_succeeded(&self, verb: Verb) -> bool {

@@ -1,18 +1,21 @@
 //! One planner for replacing, resizing and evacuating: some members leave, and some join.
 //!
 //! Members that the cluster cannot rely on leave first: they only raise the majority, and some backends
-//! accept no new member before. After that, each new voter joins before an old one leaves.
+//! accept no new member before. After that, each new voter joins before an old one leaves, unless it
+//! needs that one's machine.
 
 use std::{cmp::Reverse, net::IpAddr};
 
 use quorate_model::{
-    Action, Check, ClusterView, Goal, JoinMethod, Learners, Level, MemberId, MemberState,
-    MemberView, PeerAddress, ReasonCode, Release, Role, Task,
+    Action, Check, ClusterView, Goal, JoinMethod, Learners, Level, MachineAction, MachineTask,
+    MemberId, MemberState, MemberView, PeerAddress, ReasonCode, Release, Role, Task,
 };
 
 use super::{
     draft::{Draft, Planned, Who},
-    invalid, refusal,
+    invalid,
+    machines::full_address,
+    refusal, tasks,
 };
 use crate::{
     rules::{
@@ -60,30 +63,35 @@ impl Draft<'_> {
         }
         // From the end: the leader leaves last.
         later.sort_by_key(|member| !view.is_led_by(&member.id));
+        let mut turns = Vec::new();
         for joiner in joining {
-            self.join(joiner, promotes)?;
-            later.pop().map_or(Ok(()), |old| self.remove(&old.id))?;
+            let in_place = match &joiner {
+                Joiner::New { address, .. } => self.predecessor(address),
+                Joiner::Learner(_) | Joiner::Voter(_) => None,
+            };
+            let in_place = in_place.filter(|old| later.contains(old));
+            later.retain(|old| Some(*old) != in_place);
+            turns.push((joiner, in_place));
+        }
+        for (joiner, in_place) in turns {
+            if let Some(old) = in_place {
+                self.remove(&old.id)?;
+                if let Some(removal) = self.steps.last_mut() {
+                    removal.detail = text::leaves_first();
+                }
+                self.join(joiner, promotes)?;
+            } else {
+                self.join(joiner, promotes)?;
+                later.pop().map_or(Ok(()), |old| self.remove(&old.id))?;
+            }
         }
         while let Some(old) = later.pop() {
             self.remove(&old.id)?;
         }
-        // The host of a group has other groups.
-        for member in leaving
-            .iter()
-            .filter(|member| member.answering && view.group.is_none())
-        {
-            let is_reused =
-                |entry: &String| member.is_at(entry.rsplit('=').next().unwrap_or(entry));
-            if goal.with().iter().any(is_reused) {
-                continue;
-            }
-            let who = Who {
-                name: member.name.clone(),
-                id: Some(member.id.clone()),
-                address: member.address.clone(),
-            };
-            self.push(Task::StopNode, &who, None);
+        for member in leaving {
+            self.keep_off(member);
         }
+        self.check_machines_first();
         self.warn_of_result();
         Ok(())
     }
@@ -126,6 +134,7 @@ impl Draft<'_> {
         let (who, id) = match joiner {
             Joiner::New { address, name } => {
                 let first = self.steps.len();
+                let name = name.or_else(|| self.inherited_name(&address));
                 let (who, id) = self.add(address, name)?;
                 self.require_emptying(first, &who.address);
                 self.warn_of_host_name(&who.address);
@@ -145,6 +154,7 @@ impl Draft<'_> {
                 {
                     let address = who.address.clone();
                     self.push(Task::StartMember { address }, &who, None);
+                    self.assign(self.join_task(&who.address, None));
                 }
                 self.apply(&Edit::Return(&id, None));
                 (who, id)
@@ -166,13 +176,10 @@ impl Draft<'_> {
     /// Whether a sealed node has data shows only where Quorate requests the join.
     fn require_emptying(&mut self, first: usize, address: &str) {
         let view = self.origin;
-        let old = view
-            .members
-            .iter()
-            .find(|member| is_new_node_at(view, member, address));
+        let old = self.predecessor(address);
         if let (Some(old), Some(start)) = (old, self.steps.get_mut(first))
             && matches!(start.task, Task::StartNode { .. })
-            && view.group.is_none()
+            && !tasks::is_systemd(self.registration)
             && (old.answering || view.kind.membership_rules().join.skips_learner())
         {
             start.needs_confirmation = true;
@@ -247,6 +254,13 @@ impl Draft<'_> {
             ));
         }
         self.accept(super::executor::check_change(&self.view, &action), &quorum)?;
+        let mut members = self.view.members.iter();
+        if tasks::is_systemd(self.registration)
+            && let Some(other) = members.find(|member| self.needs_place_of(member, &address))
+        {
+            return Err(invalid(text::machine_is_taken(&address, other.label())));
+        }
+        let join = self.join_task(&address, name.as_deref());
         let who = Who {
             name: name.unwrap_or_else(|| address.clone()),
             id,
@@ -266,7 +280,20 @@ impl Draft<'_> {
             | JoinMethod::AddThenUnseal => [start_node, add],
         };
         for task in tasks {
+            let action = match task {
+                Task::AddLearner { .. } => None,
+                Task::Join { .. } => Some(MachineAction::RequestJoin {
+                    leader: tasks::leader_address(self.origin).unwrap_or_default(),
+                }),
+                _ => Some(join.action.clone()),
+            };
             self.push(task, &who, None);
+            if let Some(action) = action {
+                self.assign(MachineTask {
+                    action,
+                    ..join.clone()
+                });
+            }
         }
         let id = who
             .id
@@ -281,6 +308,10 @@ impl Draft<'_> {
             let addresses = [who.address.as_str()];
             let zone = self.registration.zone_of(&names, &addresses);
             added.zone = zone.map(str::to_owned);
+            // The next new member lists it by this name.
+            if rules.join == JoinMethod::AddThenStart {
+                added.name = join.member.name;
+            }
         }
         Ok((who, id))
     }
@@ -407,11 +438,15 @@ fn joiners(
             Some((name, address)) => (Some(name.to_owned()), address),
             None => (None, entry.as_str()),
         };
-        let address = address.trim_end_matches('/');
-        let mut staying = view.members.iter().filter(stays);
         let named = one_member(view, entry).ok().filter(stays);
-        let known = named.or_else(|| staying.find(|member| is_new_node_at(view, member, address)));
-        let key = known.map_or(address, |member| member.id.as_str());
+        let address = match named {
+            Some(member) => member.address.clone(),
+            None => full_address(view, leaving, address)
+                .ok_or_else(|| invalid(text::no_learner_or_address(entry)))?,
+        };
+        let mut staying = view.members.iter().filter(stays);
+        let known = named.or_else(|| staying.find(|member| is_new_node_at(view, member, &address)));
+        let key = known.map_or_else(|| address.clone(), |member| member.id.to_string());
         if seen.contains(&key) {
             return Err(invalid(text::named_twice(entry)));
         }
@@ -425,13 +460,7 @@ fn joiners(
             }
             Some(voter) if voter.votes() => Joiner::Voter(voter.id.clone()),
             Some(learner) => Joiner::Learner(learner.id.clone()),
-            None if !address.contains(':') => {
-                return Err(invalid(text::no_learner_or_address(entry)));
-            }
-            None => Joiner::New {
-                address: address.to_owned(),
-                name,
-            },
+            None => Joiner::New { address, name },
         });
     }
     joining.sort_by_key(|joiner| matches!(joiner, Joiner::New { .. }));

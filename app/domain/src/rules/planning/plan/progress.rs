@@ -1,17 +1,18 @@
 //! Writes the executor's decisions into a plan.
 
 use quorate_model::{
-    ClusterView, Expect, Goal, IssueCode, MemberId, OpenPlan, Plan, PlanState, PlanStep,
-    PlanStepKind, PlanStepState, Role, StopReason, Task, Timestamp, WaitReason,
+    ClusterView, Goal, IssueCode, MemberId, OpenPlan, Plan, PlanState, PlanStep, PlanStepState,
+    Role, StopReason, Task, Timestamp, WaitReason,
 };
 
-use super::{evidence::StepEvidence, executor::Next, way_out::way_out};
+use super::{evidence::StepEvidence, executor::Next, tasks, way_out::way_out};
 use crate::text;
 
 /// Updates `plan` with the result of [`super::next`]. The caller starts the work.
 pub fn advance(plan: &mut Plan, next: &Next, evidence: &StepEvidence<'_>, now: Timestamp) {
     let view = evidence.view;
     super::recovery::proof::remember(plan, evidence);
+    super::recovery::undo::remember_snapshot(plan, evidence);
     if let Next::Reopen(at) = *next {
         ask_to_empty(plan, at, evidence);
         return reopen(plan, at, now);
@@ -27,6 +28,7 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &StepEvidence<'_>, now: T
     let is_settling = *next == Next::Wait(WaitReason::Settling);
     step.holds_since = is_settling.then(|| step.holds_since.map_or(now, |at| at.min(now)));
     (plan.state, plan.waiting_for) = (PlanState::Running, None);
+    tasks::withdraw_unseal(step);
     match next {
         Next::Start(_) | Next::Done | Next::Reopen(_) => {}
         Next::Wait(reason) => {
@@ -37,7 +39,9 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &StepEvidence<'_>, now: T
                     | WaitReason::Unseal { .. }
                     | WaitReason::Credential
             );
-            if matches!(step.task, Task::StartNode { .. }) {
+            if matches!(step.task, Task::StartNode { .. })
+                && !tasks::is_systemd(evidence.registration)
+            {
                 if *reason == WaitReason::OldData && !step.needs_confirmation {
                     step.detail = text::may_be_former_voter();
                 }
@@ -45,18 +49,9 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &StepEvidence<'_>, now: T
                 step.needs_confirmation = evidence.is_listening
                     && (step.needs_confirmation || *reason == WaitReason::OldData);
             }
-            // The commands of a recovery are fixed: the members that they name are no longer polled.
-            if plan.recovery.is_none() {
-                step.command = match reason {
-                    WaitReason::Person if plan.goal.expect() == Expect::Reboot => {
-                        Some(text::REBOOT_COMMAND.to_owned())
-                    }
-                    WaitReason::Person => text::step_command(step, view, evidence.registration),
-                    WaitReason::Unseal { address } => {
-                        text::unseal_command(address, view, evidence.registration)
-                    }
-                    _ => None,
-                };
+            match plan.recovery {
+                Some(_) => tasks::refresh_recovery(step, evidence.registration),
+                None => tasks::refresh(step, &plan.id, reason, view, evidence.registration),
             }
             plan.waiting_for =
                 text::wait_reason(reason, step).map(|text| with_cause(text, step, view));
@@ -67,7 +62,6 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &StepEvidence<'_>, now: T
         Next::Again => begin_attempt(step),
         Next::Finish(joined) => {
             (step.state, step.ended_at) = (PlanStepState::Done, Some(now));
-            step.command.take_if(|_| step.kind != PlanStepKind::Manual);
             let is_listed = step
                 .member_id
                 .as_ref()
@@ -143,6 +137,7 @@ fn reopen(plan: &mut Plan, at: usize, now: Timestamp) {
         .filter(|step| step.state == PlanStepState::Current)
     {
         step.state = PlanStepState::Pending;
+        tasks::withdraw_unseal(step);
     }
     forget_new_member(plan, at);
     if let Some(step) = plan.steps.get_mut(at) {
@@ -249,6 +244,7 @@ pub fn end(
             (step.state, step.ended_at) = (PlanStepState::Failed, Some(now));
         }
         // It is no longer checked.
+        tasks::withdraw_unseal(step);
         step.command.take_if(|_| step.state != PlanStepState::Done);
     }
     (plan.outcome, plan.ended_at) = (Some(outcome), Some(now));

@@ -4,9 +4,10 @@
 //! fixes what the result must be, and the executor compares the nodes with that.
 
 use quorate_model::{
-    Check, Class, ClusterView, Goal, IssueCode, LeaderStatus, Level, Member, MemberState,
-    MemberView, Plan, PlanState, ReasonCode, RecoveryMethod, RecoveryOptions, RecoveryProcedure,
-    RecoverySource, RestorableSnapshot, Role, SourceKind, Timestamp, Verb, Verdict, capability,
+    Check, Class, ClusterView, Deployment, Goal, IssueCode, LeaderStatus, Level, Member,
+    MemberState, MemberView, Plan, PlanState, ReasonCode, RecoveryMethod, RecoveryOptions,
+    RecoveryProcedure, RecoverySource, RestorableSnapshot, Role, SourceKind, Timestamp, Verb,
+    Verdict, capability,
 };
 
 use super::{assemble_recovery, invalid, refusal};
@@ -16,6 +17,8 @@ pub(super) mod proof;
 mod sources;
 mod steps;
 mod survivors;
+mod tasks;
+pub(super) mod undo;
 
 pub use proof::{cluster_id_of, contradiction};
 pub use sources::options;
@@ -39,6 +42,13 @@ pub struct RecoverySituation<'a> {
     /// Otherwise the plan is only printed, and a person takes every step.
     pub has_server: bool,
     pub now: Timestamp,
+}
+
+impl RecoverySituation<'_> {
+    fn has_recover_template(&self) -> bool {
+        let deployment = &self.state.registration.hosts.deployment;
+        matches!(deployment, Deployment::Custom(templates) if templates.recover.is_some())
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -88,11 +98,19 @@ pub fn plan(goal: &Goal, situation: &RecoverySituation<'_>) -> Result<Plan, Vec<
     let Goal::Recover {
         from,
         from_snapshot,
+        undo,
         with,
     } = goal
     else {
         return Err(invalid(text::nothing_to_do()));
     };
+    match undo {
+        Some(_) if from.is_some() || from_snapshot.is_some() => {
+            return Err(invalid(text::two_sources()));
+        }
+        Some(id) => return undo::plan(goal, id, situation),
+        None => {}
+    }
     let options = options(situation);
     if !options.is_supported {
         return Err(refusal(ReasonCode::NotSupported, options.text));
@@ -140,13 +158,38 @@ pub fn plan(goal: &Goal, situation: &RecoverySituation<'_>) -> Result<Plan, Vec<
     let goal = Goal::Recover {
         from: id.clone().filter(|_| is_member),
         from_snapshot: id.filter(|_| !is_member),
+        undo: None,
         with: with.clone(),
     };
     Ok(Plan {
         checks,
         notes,
-        ..assemble_recovery(&goal, view, steps, recovery)
+        ..assemble_recovery(&goal, view, &situation.state.registration, steps, recovery)
     })
+}
+
+/// The checks that do not depend on the source.
+fn start_checks(situation: &RecoverySituation<'_>) -> Vec<Check> {
+    let view = situation.view;
+    let mut checks = Vec::new();
+    let mut add = |level, code, text| checks.push(Check::new(level, code, text));
+    if view.read_only && situation.has_server {
+        add(Level::Refuse, ReasonCode::ReadOnly, text::read_only());
+    }
+    match &view.plan {
+        Some(open) if open.is_recovery => add(
+            Level::Refuse,
+            ReasonCode::PlanRunning,
+            text::plan_is_open(&open.title),
+        ),
+        Some(open) => add(
+            Level::Warn,
+            ReasonCode::PlanRunning,
+            text::cancels_plan(&open.title),
+        ),
+        None => {}
+    }
+    checks
 }
 
 fn choose<'a>(
@@ -245,9 +288,8 @@ impl Choice<'_> {
                 text::unsealing_heals(),
             );
         }
-        let hosts = &self.situation.state.registration.hosts;
         if view.kind.recovery_procedure() == RecoveryProcedure::ProgramCommand
-            && hosts.recover.is_none()
+            && !self.situation.has_recover_template()
         {
             add(
                 Level::Warn,
@@ -258,21 +300,8 @@ impl Choice<'_> {
         if let Some(issue) = view.issue(IssueCode::MajorityUnreachable) {
             add(Level::Refuse, ReasonCode::WouldHeal, issue.text.clone());
         }
-        if view.read_only && self.situation.has_server {
-            add(Level::Refuse, ReasonCode::ReadOnly, text::read_only());
-        }
-        match &view.plan {
-            Some(open) if open.is_recovery => add(
-                Level::Refuse,
-                ReasonCode::PlanRunning,
-                text::plan_is_open(&open.title),
-            ),
-            Some(open) => add(
-                Level::Warn,
-                ReasonCode::PlanRunning,
-                text::cancels_plan(&open.title),
-            ),
-            None => {}
+        for check in start_checks(self.situation) {
+            add(check.level, check.code, check.text);
         }
         let chosen = options
             .sources
@@ -369,7 +398,7 @@ impl Choice<'_> {
                 RecoveryProcedure::SingleSealedNode => 1,
                 RecoveryProcedure::ProgramCommand | RecoveryProcedure::Unsupported => 0,
             },
-            RecoveryMethod::Survivor | RecoveryMethod::Restore => 0,
+            RecoveryMethod::Survivor | RecoveryMethod::Restore | RecoveryMethod::Undo => 0,
         };
         if self.with.len() > most_machines {
             return Err(invalid(text::too_many_machines(most_machines)));

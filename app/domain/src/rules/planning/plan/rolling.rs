@@ -2,13 +2,13 @@
 //! first, because the others cannot stop without them. The leader comes last.
 
 use quorate_model::{
-    Action, Check, Expect, HostState, Level, MemberId, MemberState, MemberView, ReasonCode,
-    Release, Task, UpgradePath,
+    Action, Check, Expect, HostState, Level, MachineAction, MachineTask, MemberId, MemberState,
+    MemberView, ReasonCode, Release, Task, UpgradePath,
 };
 
 use super::{
     draft::{Draft, Planned, Who},
-    invalid, refusal,
+    invalid, refusal, tasks,
 };
 use crate::{
     rules::{
@@ -116,21 +116,22 @@ impl Draft<'_> {
     }
 
     fn push_restart(&mut self, who: &Who, version: Option<&str>, expect: Expect) {
-        for task in [Task::Reserve, Task::Restart, Task::AwaitReturn] {
-            self.push(task, who, version);
-        }
-        if let Some(step) = self
-            .steps
-            .iter_mut()
-            .rfind(|step| step.task == Task::Restart)
-        {
+        self.push(Task::Reserve, who, version);
+        self.push(Task::Restart, who, version);
+        let mut action = MachineAction::Restart;
+        if let Some(step) = self.steps.last_mut() {
             step.needs_confirmation = expect == Expect::Nothing;
             if expect == Expect::Reboot {
                 (step.text, step.detail) =
                     text::reboot_step(step.host.as_deref().unwrap_or_default(), version);
-                step.command = Some(text::REBOOT_COMMAND.to_owned());
+                action = MachineAction::Reboot;
             }
         }
+        let listed = who.id.as_ref().and_then(|id| self.view.member(id));
+        let api_address = listed.and_then(|member| member.api_address.as_deref());
+        let member = tasks::member_at(&who.name, &who.address, api_address);
+        self.assign(MachineTask::new("", member, action));
+        self.push(Task::AwaitReturn, who, version);
     }
 
     fn in_order(&self) -> Vec<MemberView> {

@@ -43,6 +43,7 @@ pub(super) fn way_out(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep>
         return warning
             .into_iter()
             .chain((!has_healed).then_some(again))
+            .chain(super::recovery::undo::offers(plan, evidence))
             .collect();
     }
     if matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment) {
@@ -262,17 +263,29 @@ impl<'a> Remains<'a> {
         };
         let in_group = || plan.steps.iter().filter(|step| step.group == current.group);
         let mut remains = Self::default();
+        let is_back = |member: &MemberView| member.votes() && comparison.is_back_in_place(member);
         for step in in_group() {
             match step.task {
                 Task::Remove if step.state != PlanStepState::Done => {
                     let member = step.member_id.as_ref().and_then(|id| view.member(id));
-                    remains.leaving.extend(member);
+                    remains
+                        .leaving
+                        .extend(member.filter(|member| !is_back(member)));
                 }
                 Task::AwaitSync { .. } => {
                     let mut own = in_group().filter(|other| other.member == step.member);
                     let address = own.find_map(|other| other.task.added_address());
                     let recorded = step.member_id.as_ref().and_then(|id| view.member(id));
-                    remains.add_node(step, address, comparison.new_member(step).or(recorded));
+                    // The member that leaves may have the same ID.
+                    let recorded = recorded.filter(|member| !remains.leaving.contains(member));
+                    let back = view.members.iter().find(|member| {
+                        address.is_some_and(|address| member.is_at(address)) && is_back(member)
+                    });
+                    remains.add_node(
+                        step,
+                        address,
+                        comparison.new_member(step).or(recorded).or(back),
+                    );
                 }
                 _ => {}
             }

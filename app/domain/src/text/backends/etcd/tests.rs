@@ -15,7 +15,7 @@ fn view(client: &str) -> ClusterView {
 
 fn command(view: &ClusterView, address: &str) -> String {
     let peers: Vec<Peer<'_>> = view.members.iter().map(Peer::from).collect();
-    start_command(&peers, address)
+    etcd_options(&join_task("", &peers, address, None))
 }
 
 #[test]

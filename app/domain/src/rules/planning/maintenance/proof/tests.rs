@@ -44,6 +44,7 @@ fn is_proof(expect: Expect, story: &str) -> bool {
             let how = MaintenanceEnd {
                 confirm: word == "confirm",
                 force: false,
+                failed: false,
                 boot_id: word.strip_prefix("end=").map(str::to_owned),
             };
             release(&mut maintenance, &how, FIRST_POLL);

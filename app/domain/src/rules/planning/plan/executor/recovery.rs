@@ -30,6 +30,11 @@ fn step_of(step: &PlanStep) -> Option<Step> {
 impl Executor<'_> {
     pub(super) fn recover(&self, recovery: &Recovery) -> Next {
         let nodes = Nodes::new(self.plan, recovery, self.evidence);
+        if recovery.method == RecoveryMethod::Undo
+            && let Some(next) = self.undo(recovery, &nodes)
+        {
+            return next;
+        }
         if recovery.was_lost && !self.plan.has_begun_to_rewrite() {
             // A person who has the runbook, or a restart in place, may be faster than the polls.
             let is_recovered =
@@ -80,12 +85,13 @@ impl Executor<'_> {
         };
         match step {
             Step::Save => self.save(address.as_deref().unwrap_or_default()),
-            Step::Fetch | Step::Check | Step::Load => by_person(false),
+            Step::Fetch | Step::Check | Step::Load | Step::SwitchBack => by_person(false),
             Step::Retire => by_person(
                 address
                     .as_deref()
                     .is_some_and(|address| nodes.has_joined(address)),
             ),
+            Step::Stop | Step::Empty if self.step.needs_confirmation => by_person(false),
             Step::Empty => by_person(state == NodeState::Empty),
             Step::Reach => by_person(self.evidence.is_listening),
             Step::Upload => by_person(self.evidence.has_upload),
@@ -209,7 +215,7 @@ impl Executor<'_> {
         }
     }
 
-    fn without_result(&self, mismatch: Mismatch) -> Next {
+    pub(super) fn without_result(&self, mismatch: Mismatch) -> Next {
         match mismatch {
             Mismatch::Denied => Next::Wait(WaitReason::Credential),
             Mismatch::NotRunning(_) | Mismatch::NoLeader => {

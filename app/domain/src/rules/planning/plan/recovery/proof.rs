@@ -44,6 +44,7 @@ pub fn contradiction(plan: &Plan, evidence: &StepEvidence<'_>) -> Option<String>
     match step {
         Step::Retire if nodes.has_returned(address) => Some(text::still_runs(name)),
         Step::Stop if state.has_data(evidence.view.kind) => Some(text::still_runs(name)),
+        Step::Empty if state != NodeState::Empty => Some(text::not_empty_yet(name)),
         Step::Load if state == NodeState::Empty => Some(text::still_empty(name)),
         _ => None,
     }
@@ -319,6 +320,9 @@ impl<'a> Nodes<'a> {
                 _ => return Err(Mismatch::NotRunning(member.name.clone())),
             }
         }
+        if recovery.proof == RecoveryProof::FormerData {
+            return self.compare_with_former(&running);
+        }
         if let Some(leader) = self.leader {
             self.compare_members(leader)?;
         }
@@ -345,6 +349,42 @@ impl<'a> Nodes<'a> {
         agree.then_some(()).ok_or(Mismatch::NoLeader)
     }
 
+    /// Restored data has another cluster ID or other members. Empty members can have both, but not the index.
+    fn compare_with_former(&self, running: &[(&Member, &NodeProbe)]) -> Result<(), Mismatch> {
+        let former = &self.recovery.way_back;
+        let is_below = |own: Option<u64>, lowest| own.is_some() && own < lowest;
+        let has_former_members = |probe: &NodeProbe| {
+            probe.members.len() == former.members.len()
+                && former
+                    .members
+                    .iter()
+                    .all(|member| probe.members.iter().any(|listed| listed.id == member.id))
+        };
+        let mut leader = None;
+        for (member, probe) in running {
+            let has_other_id = probe
+                .cluster_id
+                .as_ref()
+                .zip(former.cluster_id.as_ref())
+                .is_some_and(|(own, known)| own != known);
+            let is_leader = leads(probe) && !probe.members.is_empty();
+            let has_other_data = !has_former_members(probe)
+                || is_below(probe.index, former.index)
+                || is_below(probe.revision, former.revision);
+            if has_other_id || (is_leader && has_other_data) {
+                return Err(Mismatch::NotSwitchedBack(member.name.clone()));
+            }
+            leader = leader.or(is_leader.then_some(probe));
+        }
+        // A figure that the leader has not reported proves nothing.
+        let is_proven = leader.is_some_and(|leader| {
+            leader.index >= former.index
+                && leader.revision >= former.revision
+                && running.iter().all(|(_, probe)| probe.leader == leader.id)
+        });
+        is_proven.then_some(()).ok_or(Mismatch::NoLeader)
+    }
+
     fn compare_data(&self, member: &Member, probe: &NodeProbe) -> Result<(), Mismatch> {
         let recovery = self.recovery;
         let name = member.name.clone();
@@ -366,6 +406,8 @@ impl<'a> Nodes<'a> {
             RecoveryProof::EmptyNode => {}
             // The driver reports the change of `Step::Restore` as accepted only with this proof.
             RecoveryProof::Marker => {}
+            // See `compare_with_former`.
+            RecoveryProof::FormerData => {}
         }
         if probe.revision < recovery.lowest_revision {
             return Err(match probe.revision {

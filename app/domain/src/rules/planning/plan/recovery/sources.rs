@@ -82,7 +82,7 @@ fn has_own_command(situation: &RecoverySituation<'_>) -> bool {
         .flat_map(|poll| &poll.nodes);
     let mut reports = nodes.filter_map(|node| node.says.as_ref());
     let mut origins = situation.snapshots.iter().map(|snapshot| &snapshot.origin);
-    situation.state.registration.hosts.recover.is_some()
+    situation.has_recover_template()
         || reports.any(|report| !report.recovery_command.is_empty())
         || origins.any(|origin| origin.recovery_command.is_some())
 }

@@ -1,5 +1,6 @@
 //! The result that a recovery must arrive at, and the steps to it.
 
+use quorate_deployments::Reported;
 use quorate_model::{
     Check, Member, MemberId, PeerAddress, PlanStep, Recovery, RecoveryMethod, RecoveryObservations,
     RecoveryOptions, RecoveryProcedure, RecoveryProof, RecoveryStep as Step, Role, SnapshotAccess,
@@ -7,16 +8,15 @@ use quorate_model::{
 };
 use sha2::{Digest as _, Sha256};
 
-use super::{Choice, ChosenSource, LOST, cluster_id_of, invalid, survivors::Survivor};
-use crate::{
-    text,
-    text::{RecoveryFacts, Reported},
+use super::{
+    Choice, ChosenSource, LOST, cluster_id_of, invalid, survivors::Survivor, tasks::task_of,
 };
+use crate::{rules::planning::plan::tasks, text, text::RecoveryFacts};
 
 /// A new etcd history starts this far above the old one, so that no client takes its cache for current.
 const REVISION_BUMP: u64 = 1_000_000_000;
 /// Machines may have to be built first, and a plan that stops halfway helps nobody.
-const STEP_TIMEOUT_MS: u64 = 24 * 3_600_000;
+pub(super) const STEP_TIMEOUT_MS: u64 = 24 * 3_600_000;
 /// The snapshots among the sources that a plan keeps, in addition to the chosen one.
 const LISTED_SNAPSHOTS: usize = 3;
 
@@ -64,6 +64,7 @@ impl Choice<'_> {
             retired: retired.map(|survivor| survivor.member.clone()).collect(),
             proof: self.proof(&members),
             observed: RecoveryObservations::default(),
+            way_back: super::undo::way_back(situation),
             members,
             cluster_id,
             lowest_index: match procedure {
@@ -392,24 +393,38 @@ struct Steps<'a> {
 
 impl Steps<'_> {
     fn push(&mut self, step: Step, member: Option<&Member>, group: Option<&String>) {
-        let Some(words) = text::recovery_step(step, member, group, self.facts) else {
-            return;
-        };
+        let facts = self.facts;
         let task = Task::Recover {
             step,
             address: member.and_then(|member| member.api_address.clone()),
         };
-        self.list.push(PlanStep {
-            text: words.text,
-            detail: words.detail,
-            command: words.command,
-            host: words.host,
-            group: group.or(self.facts.view.group.as_ref()).cloned(),
+        // A stopped process does not prove that it stays off, nor a running one that it starts at boot.
+        let is_unseen =
+            tasks::is_systemd(facts.registration) && matches!(step, Step::Stop | Step::Empty);
+        let mut planned = PlanStep {
+            host: member.map(|member| tasks::member_of(member).host),
+            group: group.or(facts.view.group.as_ref()).cloned(),
             member: member.map(|member| member.name.clone()),
             member_id: member.map(|member| member.id.clone()),
-            needs_confirmation: self.facts.has_server && step.needs_confirmation(),
+            needs_confirmation: facts.has_server && (step.needs_confirmation() || is_unseen),
             ..PlanStep::new(task, STEP_TIMEOUT_MS)
-        });
+        };
+        let machine_task = member.and_then(|member| task_of(step, member, facts));
+        let words = match (machine_task.as_ref().zip(member), step) {
+            (Some((task, member)), _) => Some(text::machine_step(step, task, member, facts)),
+            (None, Step::Fetch) => {
+                let members = facts.recovery.members.iter();
+                let receivers = members.filter_map(|member| task_of(Step::Rewrite, member, facts));
+                Some(text::fetch_step(&receivers.collect::<Vec<_>>(), facts))
+            }
+            (None, _) => text::recovery_step(step, member, group, facts),
+        };
+        let Some(words) = words else { return };
+        (planned.text, planned.detail, planned.command) = (words.text, words.detail, words.command);
+        if let Some(task) = machine_task {
+            tasks::assign(&mut planned, task, facts.registration);
+        }
+        self.list.push(planned);
     }
 
     fn for_each<'m>(&mut self, step: Step, members: impl IntoIterator<Item = &'m Member>) {
@@ -431,10 +446,8 @@ impl Steps<'_> {
     fn restore(&mut self) {
         let (text, detail) = text::snapshot_of_present();
         self.snapshot(text, detail);
-        match self.facts.snapshot {
-            _ if !self.facts.has_server => self.push(Step::Fetch, None, None),
-            Some(snapshot) if snapshot.is_encrypted => self.push(Step::Upload, None, None),
-            _ => {}
+        if self.facts.has_server && self.facts.is_encrypted() {
+            self.push(Step::Upload, None, None);
         }
         self.push(Step::Restore, None, None);
     }

@@ -1,0 +1,105 @@
+//! The saved results of inspections. Only printed scripts use them: the runner inspects again.
+
+use std::{collections::BTreeSet, sync::Arc};
+
+use quorate_audit_log::Draft;
+use quorate_model::{
+    Deployment, Installation, Permission, Registration,
+    audit::{AuditAction, EntryKind, Outcome},
+    normalize_host,
+};
+use serde_json::json;
+
+use crate::{ControlError, Monitor, Operator, Result};
+
+/// For each cluster. The oldest go first, which are those of former members.
+const MAX_INSTALLATIONS: usize = 32;
+
+impl Monitor {
+    /// The settings of a cluster, with its saved installations.
+    ///
+    /// # Errors
+    /// `NotFound`.
+    pub fn registration(&self, operator: &Operator, cluster: &str) -> Result<Arc<Registration>> {
+        Ok(self.visible(operator, cluster)?.registration())
+    }
+
+    /// Replaces the saved installations of these hosts. Other people paste scripts with their values as root,
+    /// so this needs an administrator.
+    ///
+    /// # Errors
+    /// `NotFound`, `NotAllowed`, `Invalid`, `Store`.
+    pub async fn save_installations(
+        &self,
+        operator: &Operator,
+        cluster: &str,
+        mut installations: Vec<Installation>,
+    ) -> Result<()> {
+        let action = AuditAction::InstallationsSaved;
+        let name = self.visible(operator, cluster)?.name().clone();
+        self.require_permission(operator, Permission::Administer, Some(&name), action)
+            .await?;
+        let lease = self.clusters.lease(&name)?;
+        let monitor = self.visible(operator, cluster)?;
+        validate(&monitor.registration(), &installations)?;
+        for installation in &mut installations {
+            installation.saved_at = Some(self.core.now());
+        }
+        let hosts: Vec<_> = installations.iter().map(|own| own.host.as_str()).collect();
+        let text = format!("Saved how {name} is installed on {}.", hosts.join(", "));
+        let entry = Draft {
+            cluster: Some(name),
+            outcome: Some(Outcome::Succeeded),
+            seen: json!({ "installations": installations }),
+            ..Draft::by(operator, EntryKind::Console, action, text)
+        };
+        let table = self.cluster_table.clone();
+        let save = async move {
+            let _lease = lease;
+            let _one_at_a_time = monitor.decision_lock.lock().await;
+            installations.extend_from_slice(&monitor.registration().hosts.installations);
+            let mut hosts = BTreeSet::new();
+            installations.retain(|own| hosts.insert(normalize_host(&own.host)));
+            installations.truncate(MAX_INSTALLATIONS);
+            table
+                .save_installations(monitor.name(), &installations)
+                .await?;
+            monitor.set_installations(installations);
+            Ok(())
+        };
+        self.core.recorded(entry, save).await
+    }
+}
+
+fn validate(registration: &Registration, installations: &[Installation]) -> Result<()> {
+    let what = if !(1..=MAX_INSTALLATIONS).contains(&installations.len()) {
+        format!("expected 1 to {MAX_INSTALLATIONS} installations")
+    } else if let Some(field) = installations.iter().find_map(Installation::invalid_field) {
+        format!("the field {field} of an installation is not valid")
+    } else if let Some(other) = installations.iter().find(|own| !is_of(registration, own)) {
+        format!("{} is not the unit in [clusters.hosts]", other.unit)
+    } else {
+        return Ok(());
+    };
+    Err(ControlError::invalid(
+        what,
+        "Nothing was saved. Run `quorate ctl inspect` on a cluster with deployment = \"systemd\".",
+    ))
+}
+
+fn is_of(registration: &Registration, installation: &Installation) -> bool {
+    match &registration.hosts.deployment {
+        Deployment::Systemd { unit } => installation.unit.strip_suffix(".service") == Some(unit),
+        Deployment::Custom(_) => false,
+    }
+}
+
+/// Leaves out those of another unit, which are from an earlier configuration.
+pub(super) fn with_installations(
+    mut registration: Registration,
+    saved: &[Installation],
+) -> Registration {
+    let own = saved.iter().filter(|own| is_of(&registration, own));
+    registration.hosts.installations = own.cloned().collect();
+    registration
+}

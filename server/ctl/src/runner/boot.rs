@@ -1,0 +1,65 @@
+//! Reboots, and the boot IDs that prove them.
+
+use std::time::{Duration, Instant};
+
+use super::{
+    failed, refused,
+    ssh::{Ssh, SshError},
+};
+use crate::error::CtlError;
+
+const BOOT_ID_FILE: &str = "/proc/sys/kernel/random/boot_id";
+const BOOTS_WITHIN: Duration = Duration::from_secs(30 * 60);
+const TRY_EVERY: Duration = Duration::from_secs(2);
+
+/// It changes with each boot of `host`.
+pub async fn boot_id(ssh: &Ssh, host: &str) -> Result<String, SshError> {
+    let output = ssh
+        .send(host, &format!("cat {BOOT_ID_FILE}"), tokio::io::empty())
+        .await?;
+    match output.stdout.trim() {
+        id if is_boot_id(id) => Ok(id.to_owned()),
+        _ => Err(SshError::Failed { output }),
+    }
+}
+
+fn is_boot_id(text: &str) -> bool {
+    (32..=36).contains(&text.len())
+        && text
+            .chars()
+            .all(|letter| letter.is_ascii_hexdigit() || letter == '-')
+}
+
+/// Fails if `host`, which has this boot ID, is the machine of this client.
+pub fn refuse_own(host: &str, id: &str) -> Result<(), CtlError> {
+    if std::fs::read_to_string(BOOT_ID_FILE).is_ok_and(|own| own.trim() == id) {
+        return Err(refused(format!(
+            "{host} is this machine, and its reboot would end the job. Run the command on another machine"
+        )));
+    }
+    Ok(())
+}
+
+/// Reboots `host` if it still has the boot ID `old`, and waits for its new one.
+pub async fn reboot(ssh: &Ssh, host: &str, old: &str) -> Result<String, CtlError> {
+    refuse_own(host, old)?;
+    if !is_boot_id(old) {
+        return Err(refused(format!("the boot ID of {host} is not valid")));
+    }
+    match ssh.run(host, quorate_deployments::reboot(old).body()).await {
+        Ok(_) | Err(SshError::ConnectionLost) => {}
+        // The shutdown can end the script, which then prints no cause.
+        Err(SshError::Failed { output }) if matches!(output.stderr.trim(), "" | "Terminated") => {}
+        Err(error) => return Err(error.report(host)),
+    }
+    let began = Instant::now();
+    while began.elapsed() < BOOTS_WITHIN {
+        match boot_id(ssh, host).await {
+            Ok(new) if new != old => return Ok(new),
+            _ => tokio::time::sleep(TRY_EVERY).await,
+        }
+    }
+    Err(failed(format!(
+        "{host} has not returned with a new boot ID within 30 minutes. Check its console"
+    )))
+}

@@ -1,0 +1,198 @@
+//! Inspects a host over ssh, and `quorate ctl inspect`.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use quorate_api::{
+    SaveInstallationsRequest,
+    client::ApiClient,
+    endpoints::{GetCluster, GetDeployment, SaveInstallations},
+};
+use quorate_inspection::InspectionRefusal;
+use quorate_model::{Deployment, Installation, Kind, PeerAddress};
+use serde_json::json;
+
+use super::ssh::{Ssh, SshError};
+use crate::{error::CtlError, exit::Exit, output, show::ReadArgs};
+
+/// Why a host has no installation. The message does not name the host.
+#[derive(Debug, thiserror::Error)]
+pub enum InspectError {
+    #[error(transparent)]
+    Ssh(SshError),
+    #[error("{0}")]
+    Refused(String),
+}
+
+impl From<InspectionRefusal> for InspectError {
+    fn from(refusal: InspectionRefusal) -> Self {
+        Self::Refused(refusal.to_string())
+    }
+}
+
+impl InspectError {
+    /// Prints the errors of a failed script, and returns the error that ends the command.
+    pub fn report(self, host: &str) -> CtlError {
+        match self {
+            Self::Ssh(error) => error.report(host),
+            Self::Refused(text) => CtlError::Ended(Exit::Refused, format!("{host}: {text}")),
+        }
+    }
+}
+
+/// Finds out how `unit` is installed on `host`. Changes nothing.
+pub async fn inspect(
+    ssh: &Ssh,
+    kind: Kind,
+    unit: &str,
+    host: &str,
+) -> Result<Installation, InspectError> {
+    let run = |script: String| async move {
+        let result = ssh.run(host, &script).await;
+        result.map(|output| output.stdout).map_err(|mut error| {
+            if let SshError::Failed { output } = &mut error {
+                // It has the service's secrets.
+                output.stdout.clear();
+            }
+            InspectError::Ssh(error)
+        })
+    };
+    quorate_inspection::inspect(kind, unit, host, run).await
+}
+
+#[derive(Debug, Args)]
+pub struct InspectArgs {
+    /// Name of the cluster
+    cluster: String,
+    /// Inspect these machines instead of those of the members, for example a new one
+    #[arg(long = "host", value_name = "HOST", num_args = 1..)]
+    hosts: Vec<String>,
+    #[command(flatten)]
+    read: ReadArgs,
+}
+
+impl InspectArgs {
+    /// A host that fails does not keep the others from being saved.
+    pub async fn execute(self, client: &ApiClient) -> Result<Exit, CtlError> {
+        let name = self.cluster;
+        let cluster = client
+            .get(&GetDeployment { name: name.clone() })
+            .await?
+            .value;
+        let Deployment::Systemd { unit } = &cluster.deployment else {
+            let text = format!(
+                "cannot inspect {name}: set deployment = \"systemd\" in its [clusters.hosts], and reload Quorate"
+            );
+            return Err(CtlError::Ended(Exit::Refused, text));
+        };
+        let hosts = if self.hosts.is_empty() {
+            hosts_of(client, &name).await?
+        } else {
+            self.hosts
+        };
+        output::print_error(format!("Inspecting {unit} on {}.", hosts.join(", ")));
+        let ssh = Ssh::from_environment();
+        let mut exit = Exit::Done;
+        let mut installations = Vec::new();
+        let mut failures = Vec::new();
+        for host in &hosts {
+            match inspect(&ssh, cluster.kind, unit, host).await {
+                Ok(installation) => {
+                    if !self.read.json {
+                        print(&installation);
+                    }
+                    installations.push(installation);
+                }
+                Err(error) => {
+                    failures.push(json!({ "host": host, "text": error.to_string() }));
+                    exit = error.report(host).print();
+                }
+            }
+        }
+        if self.read.json {
+            output::json(&json!({ "items": installations, "failures": failures }));
+        }
+        if !cluster.can_save {
+            output::print_error("Not saved: that needs the role admin.");
+        } else if !installations.is_empty() {
+            let body = SaveInstallationsRequest { installations };
+            client
+                .post(&SaveInstallations { name }, &body)
+                .await
+                .map_err(CtlError::of_change)?;
+            output::print_error("Saved. The scripts of new plans use these values.");
+        }
+        Ok(exit)
+    }
+}
+
+/// As the tasks of plans name them.
+async fn hosts_of(client: &ApiClient, name: &str) -> Result<Vec<String>, CtlError> {
+    let cluster = client
+        .get(&GetCluster {
+            name: name.to_owned(),
+        })
+        .await?
+        .value;
+    let hosts: BTreeSet<_> = cluster
+        .members
+        .iter()
+        .flatten()
+        .filter_map(|member| {
+            Some(&member.address)
+                .filter(|address| !address.is_empty())
+                .or(member.api_address.as_ref())
+        })
+        .map(|address| PeerAddress::host_of(address).to_owned())
+        .collect();
+    if hosts.is_empty() {
+        let text = format!("no member of {name} is known; name the machines with --host");
+        return Err(CtlError::Ended(Exit::Failed, text));
+    }
+    Ok(Vec::from_iter(hosts))
+}
+
+fn print(found: &Installation) {
+    let optional = |value: &Option<String>| value.clone().unwrap_or_default();
+    let state = if found.is_running {
+        "running"
+    } else {
+        "stopped"
+    };
+    let boot = if found.starts_at_boot {
+        "starts"
+    } else {
+        "does not start"
+    };
+    let content = if found.has_data { "" } else { " (no data)" };
+    let joins = if found.joins_by_itself {
+        "by retry_join"
+    } else {
+        ""
+    };
+    output::print(found.host.as_str());
+    for (label, value) in [
+        (
+            "Service",
+            format!("{}: {state}, {boot} at boot", found.unit),
+        ),
+        ("User", found.user.clone()),
+        ("Program", found.program.clone()),
+        ("Version", optional(&found.version)),
+        ("Member name", optional(&found.member_name)),
+        ("Data", format!("{}{content}", found.data_dir)),
+        ("Log", optional(&found.log_dir)),
+        ("Unit files", found.unit_files.join(", ")),
+        ("Settings", found.config_files.join(", ")),
+        ("Raft", found.raft_addresses.join(", ")),
+        ("API", found.api_addresses.join(", ")),
+        ("Certificate", optional(&found.certificate_file)),
+        ("CA", optional(&found.ca_file)),
+        ("Seal", optional(&found.seal)),
+        ("Joins", joins.to_owned()),
+    ] {
+        if !value.is_empty() {
+            output::print(format!("  {label:12} {value}"));
+        }
+    }
+}

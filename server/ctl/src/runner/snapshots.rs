@@ -1,0 +1,103 @@
+//! The snapshot of a recovery on its way to the hosts, or back to the server. The client keeps no copy.
+
+use std::io::{self, Cursor};
+
+use futures::TryStreamExt as _;
+use quorate_api::{
+    client::ApiClient,
+    endpoints::{GetSnapshot, UploadSnapshot},
+};
+use quorate_deployments::{discard_snapshot, receive_snapshot};
+use quorate_model::MachineTask;
+use reqwest::Body;
+use tokio_util::io::StreamReader;
+
+use super::{Job, admission::StepWork, check::HostError, failed, ssh::Ssh};
+use crate::{error::CtlError, output, snapshots::content};
+
+impl Job {
+    /// Asks for the key at the start. Whether it fits shows at the transfer, which comes before any stop.
+    pub(super) async fn check_snapshot(&self, client: &ApiClient) -> Result<(), CtlError> {
+        let is_needed = self.admitted.steps.iter().any(|step| {
+            step.is_remaining
+                && (step.work == StepWork::Upload || step.task().is_some_and(needs_snapshot))
+        });
+        if let Some(id) = self.admitted.snapshot.clone().filter(|_| is_needed)
+            && client.get(&GetSnapshot { id }).await?.encrypted.is_some()
+        {
+            self.args.recovery.identity.read()?;
+        }
+        Ok(())
+    }
+
+    /// Sends the snapshot for each task from this index on that lacks it. An earlier run has discarded its copies.
+    pub(super) async fn send_snapshots(
+        &mut self,
+        ssh: &Ssh,
+        client: &ApiClient,
+        from: usize,
+    ) -> Result<(), HostError> {
+        for (index, step) in self.admitted.steps.iter().enumerate().skip(from) {
+            let task = step
+                .task()
+                .filter(|task| step.is_remaining && needs_snapshot(task));
+            let Some((task, snapshot)) =
+                task.and_then(|task| Some((task, task.action.snapshot()?)))
+            else {
+                continue;
+            };
+            if self.state.sent.contains(&index) {
+                continue;
+            }
+            let host = &task.member.host;
+            output::print_error(format!("  {host}: receive the snapshot"));
+            let mut failure = None;
+            let parts = content::open(client, snapshot, &self.args.recovery.identity).await?;
+            let parts = parts
+                .map_ok(Cursor::new)
+                .inspect_err(|error: &io::Error| failure = Some(error.to_string()));
+            let sent = ssh
+                .send(host, &receive_snapshot(task), StreamReader::new(parts))
+                .await;
+            if let Some(cause) = failure {
+                return Err(failed(format!("cannot read the snapshot: {cause}")).into());
+            }
+            sent.map_err(HostError::on(host))?;
+            self.state.sent.insert(index);
+        }
+        Ok(())
+    }
+
+    pub(super) async fn upload_snapshot(&self, client: &ApiClient) -> Result<(), CtlError> {
+        let id = self.admitted.snapshot.clone().unwrap_or_default();
+        let snapshot = content::describe(client, &id).await?;
+        let parts = content::open(client, &snapshot, &self.args.recovery.identity).await?;
+        let body = Body::wrap_stream(parts);
+        Ok(client
+            .upload(&UploadSnapshot { id }, body, Some(snapshot.size_bytes))
+            .await?)
+    }
+
+    /// Also removes what a killed runner has left.
+    pub(super) async fn discard_snapshots(&self, ssh: &Ssh) {
+        for (_, task) in self
+            .admitted
+            .tasks()
+            .filter(|(_, task)| needs_snapshot(task))
+        {
+            let host = &task.member.host;
+            if let Err(error) = ssh
+                .send(host, &discard_snapshot(task), tokio::io::empty())
+                .await
+            {
+                output::print_error(format!(
+                    "quorate: warning: a plain copy of the snapshot may remain on {host}: {error}. `plan resume --run` removes it, also after the plan has ended"
+                ));
+            }
+        }
+    }
+}
+
+const fn needs_snapshot(task: &MachineTask) -> bool {
+    !task.is_check && task.action.snapshot().is_some()
+}

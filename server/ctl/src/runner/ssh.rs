@@ -1,0 +1,368 @@
+//! Runs scripts on hosts with the user's own `ssh`. It knows nothing about plans.
+
+use std::{
+    collections::BTreeMap,
+    io::{self, IsTerminal as _, Write as _},
+    pin::pin,
+    process::{ExitStatus, Stdio},
+};
+
+use parking_lot::Mutex;
+use quorate_model::Secret;
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use tokio::{
+    io::{AsyncRead, AsyncReadExt as _},
+    process::Command,
+};
+
+use crate::{error::CtlError, exit::Exit, output};
+
+/// Without them, a host that loses its power would hold the runner for hours.
+const TIME_LIMITS: [&str; 3] = [
+    "-oConnectTimeout=10",
+    "-oServerAliveInterval=5",
+    "-oServerAliveCountMax=4",
+];
+/// Lines that show how far a command has come: `ssh` and `sudo` have no exit codes for that.
+const CONNECTED: &str = "quorate-connected";
+const STARTED: &str = "quorate-started";
+const MAX_OUTPUT_BYTES: u64 = 8 << 20;
+const PASSWORD_ATTEMPTS: usize = 3;
+
+/// What a script has printed. It is untrusted, and stays on the client.
+#[derive(Clone, Debug, Default)]
+pub struct ScriptOutput {
+    pub stdout: String,
+    pub stderr: String,
+}
+
+impl ScriptOutput {
+    /// Prints it to stderr, marked so that it cannot pass for the client's own words.
+    pub fn print(&self, host: &str) {
+        for line in self.stdout.lines().chain(self.stderr.lines()) {
+            output::print_error(format!("  {host} | {line}"));
+        }
+    }
+
+    fn last_error(&self) -> String {
+        let last = self.stderr.trim_end().lines().next_back();
+        last.unwrap_or("no message").to_owned()
+    }
+}
+
+/// Why a script has not succeeded.
+#[derive(Debug, thiserror::Error)]
+pub enum SshError {
+    /// The host name is not plain, or this machine cannot start `ssh`.
+    #[error("{0}")]
+    NotStarted(String),
+    #[error("ssh cannot connect ({0})")]
+    Unreachable(String),
+    #[error("ssh has lost its connection, and the script may still run")]
+    ConnectionLost,
+    #[error(
+        "sudo has refused ({0}). Use an account with sudo, and a terminal if it needs a password"
+    )]
+    NoSudo(String),
+    #[error("the script has failed")]
+    Failed { output: ScriptOutput },
+}
+
+impl SshError {
+    /// Whether another attempt may reach the host.
+    pub const fn is_disconnected(&self) -> bool {
+        matches!(self, Self::Unreachable(_) | Self::ConnectionLost)
+    }
+
+    /// Prints the output of a failed script, and returns the error that ends the command.
+    pub fn report(self, host: &str) -> CtlError {
+        let exit = match &self {
+            Self::ConnectionLost => Exit::OutcomeUnknown,
+            _ => Exit::Failed,
+        };
+        if let Self::Failed { output } = &self {
+            output.print(host);
+        }
+        CtlError::Ended(exit, format!("{host}: {self}"))
+    }
+}
+
+/// The user's `ssh`, or the command line in `QUORATE_SSH`.
+pub struct Ssh {
+    command_line: String,
+    /// For sudo. A host gets only the one that was typed for it.
+    passwords: Mutex<BTreeMap<String, Secret>>,
+}
+
+impl Ssh {
+    pub fn from_environment() -> Self {
+        let own = std::env::var("QUORATE_SSH").ok();
+        let own = own.filter(|line| !line.trim().is_empty());
+        Self {
+            command_line: own.unwrap_or_else(|| "exec ssh".to_owned()),
+            passwords: Mutex::default(),
+        }
+    }
+
+    /// Runs `body` as root. On a terminal, it asks once for each host whose sudo needs a password.
+    pub async fn run(&self, host: &str, body: &str) -> Result<ScriptOutput, SshError> {
+        let body = format!("echo {STARTED}; exec </dev/null\n{body}");
+        let mut asked = 0;
+        loop {
+            let password = self.passwords.lock().get(host).cloned();
+            let (sudo, input) = match password {
+                Some(password) => ("-S -p ''", format!("{}\n", password.reveal())),
+                None => ("-n", String::new()),
+            };
+            match self
+                .capture(host, &as_root(sudo), &body, input.as_bytes())
+                .await
+            {
+                Err(SshError::NoSudo(cause))
+                    if asked < PASSWORD_ATTEMPTS && io::stdin().is_terminal() =>
+                {
+                    let password = output::progress::above(|| ask_password(host));
+                    let password = password.map_err(|_| SshError::NoSudo(cause))?;
+                    self.passwords.lock().insert(host.to_owned(), password);
+                    asked += 1;
+                }
+                other => return other,
+            }
+        }
+    }
+
+    /// Runs `body` as root, and gives it the terminal. What the user types does not pass through Quorate.
+    pub async fn run_on_terminal(&self, host: &str, body: &str) -> Result<(), SshError> {
+        let mut command = self.command(host, "-t", &as_root(""), body)?;
+        let status = command.stdout(io::stderr()).status().await;
+        match status.map_err(not_started)? {
+            status if status.success() => Ok(()),
+            status if is_disconnected(status) => Err(SshError::ConnectionLost),
+            _ => Err(SshError::Failed {
+                output: ScriptOutput::default(),
+            }),
+        }
+    }
+
+    /// Runs `body` as the user of ssh, with `input` on its stdin. The script must notice incomplete input.
+    pub async fn send(
+        &self,
+        host: &str,
+        body: &str,
+        input: impl AsyncRead,
+    ) -> Result<ScriptOutput, SshError> {
+        self.capture(host, &format!("echo {STARTED}"), body, input)
+            .await
+    }
+
+    async fn capture(
+        &self,
+        host: &str,
+        prelude: &str,
+        body: &str,
+        input: impl AsyncRead,
+    ) -> Result<ScriptOutput, SshError> {
+        let mut child = self
+            .command(host, "-T", &format!("echo {CONNECTED}; {prelude}"), body)?
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .map_err(not_started)?;
+        let stdin = child.stdin.take();
+        let write = async {
+            if let Some(mut stdin) = stdin {
+                // A script that fails early closes its input, and its exit code says so.
+                let _ = tokio::io::copy(&mut pin!(input), &mut stdin).await;
+            }
+        };
+        let ((), stdout, stderr) =
+            tokio::join!(write, read(child.stdout.take()), read(child.stderr.take()));
+        let status = child.wait().await.map_err(not_started)?;
+        result_of(status, &stdout, stderr)
+    }
+
+    /// `prelude` may change `"$@"`, which runs the body.
+    fn command(
+        &self,
+        host: &str,
+        terminal: &str,
+        prelude: &str,
+        body: &str,
+    ) -> Result<Command, SshError> {
+        if !is_host(host) {
+            return Err(SshError::NotStarted(
+                "this is not the name or the address of a host".to_owned(),
+            ));
+        }
+        // Only ssh itself may exit with 255.
+        let outer = word(&format!("{prelude}; \"$@\" || exit 1"));
+        let mut command = Command::new("sh");
+        command
+            .args([
+                "-c",
+                &format!("{} \"$@\"", self.command_line),
+                "ssh",
+                terminal,
+            ])
+            .args(TIME_LIMITS)
+            .args(["--", host.trim_matches(['[', ']'])])
+            .arg(format!("sh -c {outer} sh sh -c {}", word(body)))
+            .env_remove("QUORATE_TOKEN")
+            .kill_on_drop(true);
+        Ok(command)
+    }
+}
+
+/// Whether ssh can read `text` only as a host: not as an option, a user or a URL.
+pub fn is_host(text: &str) -> bool {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+    let is_name =
+        text.starts_with(|first: char| first.is_ascii_alphanumeric()) && text.chars().all(is_plain);
+    is_name
+        || text
+            .trim_matches(['[', ']'])
+            .parse::<std::net::Ipv6Addr>()
+            .is_ok()
+}
+
+fn as_root(sudo_options: &str) -> String {
+    format!(r#"[ "$(id -u)" = 0 ] || set -- sudo {sudo_options} "$@""#)
+}
+
+/// One word for the login shell. Backslashes stay outside of the quotes, where fish reads them like sh.
+fn word(text: &str) -> String {
+    let mut quoted = String::from('\'');
+    for letter in text.chars() {
+        match letter {
+            '\'' | '\\' => quoted.extend(['\'', '\\', letter, '\'']),
+            _ => quoted.push(letter),
+        }
+    }
+    quoted + "'"
+}
+
+fn not_started(cause: impl std::fmt::Display) -> SshError {
+    SshError::NotStarted(format!(
+        "cannot run ssh ({cause}). Check PATH and QUORATE_SSH"
+    ))
+}
+
+/// A shell reports an `ssh` that a signal has ended with a code above 128.
+fn is_disconnected(status: ExitStatus) -> bool {
+    status.code().is_none_or(|code| code > 128)
+}
+
+fn result_of(status: ExitStatus, stdout: &str, stderr: String) -> Result<ScriptOutput, SshError> {
+    // Before the mark is what the login shell prints.
+    let own = stdout
+        .split_once(&format!("{STARTED}\n"))
+        .map(|(_, own)| own);
+    let output = ScriptOutput {
+        stdout: own.unwrap_or_default().to_owned(),
+        stderr,
+    };
+    match (stdout.contains(CONNECTED), own) {
+        (false, _) if is_disconnected(status) => Err(SshError::Unreachable(output.last_error())),
+        (false, _) => Err(not_started(output.last_error())),
+        _ if is_disconnected(status) => Err(SshError::ConnectionLost),
+        (true, None) => Err(SshError::NoSudo(output.last_error())),
+        _ if status.success() => Ok(output),
+        _ => Err(SshError::Failed { output }),
+    }
+}
+
+async fn read(pipe: Option<impl AsyncRead + Unpin>) -> String {
+    let mut kept = Vec::new();
+    if let Some(mut pipe) = pipe {
+        let _ = (&mut pipe)
+            .take(MAX_OUTPUT_BYTES)
+            .read_to_end(&mut kept)
+            .await;
+        let _ = tokio::io::copy(&mut pipe, &mut tokio::io::sink()).await;
+    }
+    String::from_utf8_lossy(&kept).into_owned()
+}
+
+fn ask_password(host: &str) -> io::Result<Secret> {
+    let terminal = io::stdin();
+    let before = tcgetattr(&terminal)?;
+    let mut silent = before.clone();
+    silent.local_modes.remove(LocalModes::ECHO);
+    silent.local_modes.insert(LocalModes::ECHONL);
+    tcsetattr(&terminal, OptionalActions::Flush, &silent)?;
+    let mut line = String::new();
+    let read = write!(io::stderr(), "[sudo] password on {host}: ")
+        .and_then(|()| terminal.read_line(&mut line));
+    tcsetattr(&terminal, OptionalActions::Now, &before)?;
+    match read? {
+        0 => Err(io::ErrorKind::UnexpectedEof.into()),
+        _ => Ok(Secret::new(line.trim_end_matches('\n'))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Ssh, SshError, is_host};
+
+    /// Like sshd, it gives its last argument to a shell.
+    const LOCAL: &str = r#"f() { for last; do :; done; echo Welcome; sh -c "$last"; }; f"#;
+
+    async fn send(command_line: &str, body: &str) -> Result<String, SshError> {
+        let ssh = Ssh {
+            command_line: command_line.to_owned(),
+            passwords: Default::default(),
+        };
+        Ok(ssh.send("h1", body, &b"input"[..]).await?.stdout)
+    }
+
+    #[test]
+    fn options_users_and_urls_are_no_hosts() {
+        for host in ["db-1.example", "10.0.0.1", "fd00::1", "[::1]"] {
+            assert!(is_host(host), "{host}");
+        }
+        for host in [
+            "",
+            "-oProxyCommand=id",
+            "-v",
+            "[-v]",
+            "root@h1",
+            "ssh://h1",
+            "h1:22",
+            "a b",
+            "%h",
+            "h\n",
+        ] {
+            assert!(!is_host(host), "{host}");
+        }
+    }
+
+    #[tokio::test]
+    async fn script_and_input_arrive_unchanged() {
+        let printed = send(LOCAL, r#"printf %s '\\ $x "'; cat"#).await;
+        assert_eq!(printed.unwrap_or_default(), r#"\\ $x "input"#);
+    }
+
+    #[tokio::test]
+    async fn failures_of_script_and_connection_differ() {
+        assert!(matches!(
+            send(LOCAL, "exit 255").await,
+            Err(SshError::Failed { .. })
+        ));
+        assert!(matches!(
+            send("exit 255;", ":").await,
+            Err(SshError::Unreachable(_))
+        ));
+        assert!(matches!(
+            send(LOCAL, "kill -9 $PPID").await,
+            Err(SshError::ConnectionLost)
+        ));
+        // An exit code alone is no success, and a missing ssh is no dead host.
+        for program in ["true", "/missing/ssh"] {
+            assert!(matches!(
+                send(program, ":").await,
+                Err(SshError::NotStarted(_))
+            ));
+        }
+    }
+}

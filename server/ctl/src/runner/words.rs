@@ -1,0 +1,105 @@
+//! What the runner shows before it reaches any host. No sentence of the server is part of it.
+
+use quorate_deployments::quoted;
+use quorate_model::{Deployment, MachineAction as Action, MachineTask, TaskPeer};
+
+use super::{Job, admission::StepWork};
+use crate::output;
+
+impl Job {
+    pub(super) fn print_tasks(&self) {
+        let cluster = &self.admitted.cluster;
+        if self.admitted.steps.is_empty() && self.refill.is_none() {
+            return output::print_error(format!("This plan of {cluster} has no tasks on hosts."));
+        }
+        let means = match &self.deployment.deployment {
+            Deployment::Systemd { unit } => format!("the service {unit:?}"),
+            Deployment::Custom(_) => "custom commands".to_owned(),
+        };
+        output::print_error(format!(
+            "Tasks for {cluster}, over ssh and as root, with {means}:"
+        ));
+        let snapshot = self.admitted.snapshot.as_deref().unwrap_or_default();
+        for step in &self.admitted.steps {
+            let text = match &step.work {
+                StepWork::Machine(task) => describe(task),
+                StepWork::Fetch => {
+                    format!("here: send snapshot {snapshot} to the hosts that restore it")
+                }
+                StepWork::Upload => {
+                    format!("here: decrypt snapshot {snapshot}, and give it to the server")
+                }
+            };
+            let mark = if step.is_remaining {
+                ""
+            } else {
+                " (no longer due)"
+            };
+            output::print_error(format!("  {text}{mark}"));
+        }
+        for host in self.refill.iter().flat_map(|refill| refill.hosts()) {
+            output::print_error(format!(
+                "  {host}: afterwards, move old data aside, and start a new member"
+            ));
+        }
+        if let Some(command) = &self.args.before {
+            output::print_error(format!("  each host, first in its turn: {command}"));
+        }
+    }
+}
+
+/// `h2: restart etcd-2`. The name comes last, because a member can choose it.
+pub fn describe(task: &MachineTask) -> String {
+    let source = match task.action.snapshot() {
+        Some(snapshot) => format!("snapshot {}", snapshot.id),
+        None => "its own data".to_owned(),
+    };
+    let what = match &task.action {
+        _ if task.is_check => "check the machine of".to_owned(),
+        Action::KeepOff => "stop and keep off".to_owned(),
+        Action::Retire => "move the data aside, and keep off".to_owned(),
+        Action::Start => "enable and start".to_owned(),
+        Action::Restart => "restart".to_owned(),
+        Action::Reboot => "reboot the machine of".to_owned(),
+        Action::Join { peers, .. } => format!(
+            "move old data aside, and start{} the new member",
+            with_peers(peers)
+        ),
+        Action::RequestJoin { leader } => format!("ask {leader} to accept"),
+        Action::Unseal { .. } => "unseal".to_owned(),
+        Action::Reach => "test the Raft address of".to_owned(),
+        Action::Empty => "move the data aside, and start without data".to_owned(),
+        Action::Rebuild { peers, .. } => format!(
+            "move the data aside, and rebuild from {source}{}",
+            with_peers(peers)
+        ),
+        Action::WritePeers { .. } => "copy the data, and start as the only voter".to_owned(),
+        Action::Load { .. } => format!("load {source} into"),
+        Action::RunRecovery { .. } => format!("copy the data, and recover from {source}"),
+        Action::SwitchBack { to_before } => {
+            format!("bring back the data from before {to_before} for")
+        }
+    };
+    format!("{}: {what} {}", task.member.host, task.member.name)
+}
+
+fn with_peers(peers: &[TaskPeer]) -> String {
+    let addresses: Vec<&str> = peers.iter().map(|peer| peer.address.as_str()).collect();
+    if addresses.is_empty() {
+        String::new()
+    } else {
+        format!(" (peers: {})", addresses.join(" "))
+    }
+}
+
+/// One word for a shell. The output would turn its line breaks and tabs into spaces.
+pub fn on_one_line(value: &str) -> String {
+    if !value.contains(['\n', '\t']) {
+        return quoted(value);
+    }
+    let escaped = value
+        .replace('\\', r"\\")
+        .replace('\n', r"\n")
+        .replace('\t', r"\t");
+    format!("\"$(printf %b {})\"", quoted(&escaped))
+}

@@ -1,0 +1,189 @@
+//! Makes one script of the `.sh` files: the values, the functions, and the calls.
+//!
+//! A file consists of paragraphs, each with one function and its comment. A script gets only the functions and
+//! values that its calls lead to, so that a person can read it. Values are data: they appear only in quoted
+//! assignments at the top.
+
+use crate::{PLACEHOLDER, Reported, quoted};
+
+const SHARED: [&str; 3] = [
+    include_str!("common.sh"),
+    include_str!("data.sh"),
+    include_str!("snapshot.sh"),
+];
+const END: &str = "END_OF_QUORATE_SCRIPT";
+const PASSED: &str = "say 'The check has passed.'";
+
+/// A POSIX shell script.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Script {
+    body: String,
+    paste: String,
+    hint: &'static str,
+}
+
+impl Script {
+    pub(crate) fn line(line: String) -> Self {
+        Self {
+            paste: line.clone(),
+            body: line,
+            hint: "",
+        }
+    }
+
+    pub(crate) fn with_sudo(self) -> Self {
+        Self {
+            paste: format!("sudo {}", self.paste),
+            ..self
+        }
+    }
+
+    /// For the terminal of a user with sudo. An error does not end the user's own shell.
+    #[must_use]
+    pub fn paste(&self) -> String {
+        self.paste.clone()
+    }
+
+    /// For `sh -c` as root.
+    #[must_use]
+    pub fn body(&self) -> &str {
+        &self.body
+    }
+
+    /// A template is missing, or a value is not plain. The script fails until a person fills it in.
+    #[must_use]
+    pub fn has_placeholder(&self) -> bool {
+        self.body.contains(PLACEHOLDER)
+    }
+
+    /// What a person has to know about it, in full sentences; may be empty.
+    #[must_use]
+    pub fn hint(&self) -> &str {
+        if self.has_placeholder() {
+            "First replace each REPLACE_WITH_… in it. Quorate fills in what [clusters.hosts] describes, but no reported name that could be harmful there."
+        } else {
+            self.hint
+        }
+    }
+}
+
+pub(crate) struct Builder {
+    files: Vec<&'static str>,
+    values: Vec<(&'static str, String)>,
+    checks: Vec<&'static str>,
+    actions: Vec<&'static str>,
+    pub is_check: bool,
+    /// The condition under which it needs no sudo.
+    pub is_privileged: String,
+    pub hint: &'static str,
+}
+
+impl Builder {
+    pub fn new(job: &str, task: &str) -> Self {
+        let mut script = Self {
+            files: SHARED.to_vec(),
+            values: Vec::new(),
+            checks: Vec::new(),
+            actions: Vec::new(),
+            is_check: false,
+            is_privileged: r#"[ "$(id -u)" = 0 ]"#.to_owned(),
+            hint: "",
+        };
+        script.set("TASK", task);
+        script.set("JOB", job_name(job));
+        script
+    }
+
+    pub fn include(&mut self, file: &'static str) {
+        self.files.push(file);
+    }
+
+    /// A line break could end the pasted script early, so several lines are joined at run time.
+    pub fn set(&mut self, name: &'static str, value: impl AsRef<str>) {
+        let lines: Vec<String> = value.as_ref().split('\n').map(quoted).collect();
+        let word = match lines.as_slice() {
+            [line] => line.clone(),
+            _ => format!(r"$(printf '%s\n' {})", lines.join(" ")),
+        };
+        self.values.push((name, word));
+    }
+
+    /// Calls that change nothing. They come before all others.
+    pub fn check(&mut self, calls: &[&'static str]) {
+        self.checks.extend(calls);
+    }
+
+    pub fn run(&mut self, calls: &[&'static str]) {
+        self.actions.extend(calls);
+    }
+
+    /// The text for `sh -c`, which keeps its standard input.
+    pub fn text(&self) -> String {
+        let actions: &[&str] = if self.is_check {
+            &[PASSED]
+        } else {
+            &self.actions
+        };
+        let calls = [&self.checks, actions].concat().join("\n");
+        let code = format!("{}\n\n{calls}", self.functions_for(&calls).join("\n"));
+        let mut values = String::new();
+        let mut guards = String::new();
+        for (name, word) in &self.values {
+            if !mentions(&code, name) {
+                continue;
+            }
+            values += &format!("{name}={word}\n");
+            if word.contains(PLACEHOLDER) {
+                guards += &format!(
+                    "case ${name} in *REPLACE_WITH*) echo 'Error: Fill in {name} at the top first.' >&2; exit 1 ;; esac\n"
+                );
+            }
+        }
+        format!("{values}\n{guards}set -eu\numask 077\ntrap '' HUP PIPE\n{code}")
+    }
+
+    /// The braces make the shell read all of it first, so half a script does nothing.
+    pub fn build(&self) -> Script {
+        let body = format!("{{\n{}\n}} </dev/null", self.text());
+        Script {
+            paste: format!(
+                "$({} || echo sudo) sh <<'{END}'\n{body}\n{END}",
+                self.is_privileged
+            ),
+            body,
+            hint: self.hint,
+        }
+    }
+
+    fn functions_for(&self, calls: &str) -> Vec<&'static str> {
+        let paragraphs = self.files.iter().flat_map(|file| file.split("\n\n"));
+        let mut unused: Vec<&str> = paragraphs.map(str::trim).collect();
+        let mut used = Vec::new();
+        let mut callers = vec![calls];
+        while let Some(caller) = callers.pop() {
+            let is_called = |paragraph: &mut &str| {
+                function_name(paragraph).is_some_and(|name| mentions(caller, name))
+            };
+            for function in unused.extract_if(.., is_called) {
+                used.push(function);
+                callers.push(function);
+            }
+        }
+        used
+    }
+}
+
+/// A job as part of a path.
+pub(crate) fn job_name(job: &str) -> Reported {
+    Reported::name(if job.is_empty() { "none" } else { job })
+}
+
+fn function_name(paragraph: &str) -> Option<&str> {
+    let head = paragraph.lines().find(|line| !line.starts_with('#'))?;
+    Some(head.split_once("()")?.0)
+}
+
+fn mentions(code: &str, name: &str) -> bool {
+    let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    code.contains(name) && code.split(|c| !is_word(c)).any(|word| word == name)
+}

@@ -1,0 +1,5 @@
+//! Whole jobs on hosts with real systemd and sshd, done by an ordinary user with sudo.
+
+mod lab;
+mod needs_root;
+mod site;

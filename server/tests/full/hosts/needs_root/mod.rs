@@ -1,0 +1,9 @@
+//! Each test has a lab of its own.
+
+mod check;
+mod installations;
+mod interruptions;
+mod layouts;
+mod members;
+mod reboot;
+mod recovery;

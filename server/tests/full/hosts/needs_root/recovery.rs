@@ -1,0 +1,125 @@
+//! Lost hosts, and restores that go wrong.
+
+use serde_json::Value;
+
+use crate::hosts::{
+    lab::{FIRST_HOSTS, Lab},
+    site::{Site, one_command},
+};
+
+/// The command that a critical issue has for this host.
+fn advice_for<'a>(view: &'a Value, host: &str) -> Option<&'a str> {
+    let issues = view["issues"].as_array()?.iter();
+    issues
+        .filter(|issue| issue["severity"] == "critical")
+        .flat_map(|issue| issue["next_steps"].as_array().unwrap())
+        .filter(|step| step["text"].as_str().unwrap().contains(host))
+        .find_map(|step| step["command"].as_str())
+}
+
+#[test]
+fn returns_to_three_voters_after_losing_two_hosts() {
+    let lab = Lab::start(&["etcd-debian", "openbao-shamir"]);
+    let mut site = Site::new(&lab, "bao");
+    lab.new_host("h4");
+    lab.new_host("h5");
+    site.losing_writes(|site| {
+        site.lose(&["h2", "h3"]);
+        site.run_for_each(
+            "recover CLUSTER --gone h2.lab.test h3.lab.test --refill h4.lab.test h5.lab.test",
+        );
+    });
+    site.assert_lasts(&["h1", "h4", "h5"]);
+
+    lab.run("ops", "sudo systemctl restart quorate").success();
+    lab.power_on("h2");
+    for cluster in site.clusters {
+        let view = site.await_view(cluster, |view| advice_for(view, "h2").is_some());
+        site.paste("h2", advice_for(&view, "h2").unwrap());
+    }
+    site.assert_lasts(&["h1", "h4", "h5"]);
+    site.assert_off("h2");
+}
+
+#[test]
+fn rebuilds_from_snapshots_after_losing_all_hosts() {
+    let lab = Lab::start(&["etcd-yaml", "openbao-auto"]);
+    let mut site = Site::new(&lab, "bao");
+    let hosts = ["h4", "h5", "h6"];
+    hosts.iter().for_each(|host| lab.new_host(host));
+    site.losing_writes(|site| {
+        site.take_snapshots();
+        FIRST_HOSTS.iter().for_each(|host| lab.power_off(host));
+        site.await_verdict(|verdict| verdict == "unknown");
+        site.run_for_each(
+            "recover CLUSTER --from-snapshot latest --with h4.lab.test --refill h5.lab.test h6.lab.test --gone h1.lab.test h2.lab.test h3.lab.test",
+        );
+    });
+    site.assert_lasts(&hosts);
+    site.assert_restored(&hosts);
+}
+
+#[test]
+fn failed_restore_has_a_cause_and_a_way_back() {
+    let lab = Lab::start(&["etcd-flags", "openbao-auto"]);
+    let mut site = Site::new(&lab, "bao");
+    site.take_snapshots();
+    let restore = one_command("recover etcd --from-snapshot latest");
+
+    // What can be known before stops nothing.
+    let processes = || FIRST_HOSTS.map(|host| lab.run(host, "pidof etcd").success());
+    let before = processes();
+    for (fault, repair, advice) in [
+        (
+            "chmod -x /usr/local/bin/etcdutl",
+            "chmod +x /usr/local/bin/etcdutl",
+            "Install etcdutl",
+        ),
+        (
+            "mount -t tmpfs -o size=4k full /var/tmp",
+            "umount /var/tmp",
+            "Free some space",
+        ),
+        (
+            "chown root /var/lib/etcd-log",
+            "chown etcd /var/lib/etcd-log",
+            "wal-dir",
+        ),
+    ] {
+        lab.run("h3", &format!("sudo {fault}")).success();
+        let refused = lab.run("ops", &restore);
+        assert!(
+            refused.code == Some(3) && refused.stdout.contains(advice),
+            "{refused:?}"
+        );
+        lab.run("h3", &format!("sudo {repair}")).success();
+    }
+    assert_eq!(processes(), before);
+
+    // The second member cannot start, so the restored cluster never acknowledges a write.
+    let preview = site.json("recover etcd --from-snapshot latest --dry-run");
+    let second = preview["recovery"]["members"][1]["name"].as_str().unwrap();
+    lab.run(second, "sudo sed -i s/BEGIN/BROKEN/ /etc/etcd/tls/tls.key")
+        .success();
+    let failed = lab.run("ops", &restore);
+    assert!(
+        failed.code == Some(1) && failed.stdout.contains("PEM data"),
+        "{failed:?}"
+    );
+    let id = site.json("plans")["items"][0]["id"].clone();
+    let cancelled = site.json(&format!("plan cancel {id}"));
+    let steps = cancelled["next_steps"].as_array().unwrap().iter();
+    let undo = steps
+        .filter_map(|step| step["command"].as_str())
+        .find(|line| line.contains("--undo"));
+    let (undo, _) = undo.unwrap().split_once(" --reason").unwrap();
+
+    lab.run(
+        second,
+        "sudo systemctl stop etcd && sudo sed -i s/BROKEN/BEGIN/ /etc/etcd/tls/tls.key",
+    )
+    .success();
+    site.run(&undo.replace("quorate ctl ", "").replace(" --run", ""));
+    site.assert_lasts(&FIRST_HOSTS);
+    assert_eq!(lab.get("etcd", "late").as_deref(), Some("written"));
+}

@@ -1,0 +1,188 @@
+//! A lab with two clusters, clients that write, and a person who unseals; and the checks after each job.
+
+use std::time::Instant;
+
+use quorate_test_base::wait;
+use serde_json::Value;
+
+use super::lab::{Lab, Running, Writer};
+
+pub struct Site<'a> {
+    pub lab: &'a Lab,
+    pub clusters: [&'static str; 2],
+    /// What each cluster has acknowledged, and must have.
+    keys: [Vec<String>; 2],
+    writers: Vec<Writer<'a>>,
+    _person: Running<'a>,
+}
+
+/// The one command of a job.
+pub fn one_command(arguments: &str) -> String {
+    format!("quorate ctl {arguments} --run --reason drill --yes 2>&1")
+}
+
+impl<'a> Site<'a> {
+    /// `second` is the name of the cluster next to etcd.
+    pub fn new(lab: &'a Lab, second: &'static str) -> Self {
+        let mut site = Self {
+            lab,
+            clusters: ["etcd", second],
+            keys: Default::default(),
+            writers: Vec::new(),
+            _person: lab.keep_unsealing(),
+        };
+        site.start_writers();
+        site.await_verdict(|verdict| verdict == "ok");
+        site
+    }
+
+    pub fn start_writers(&mut self) {
+        self.writers = self.clusters.map(|name| self.lab.start_writer(name)).into();
+    }
+
+    /// All that they have written must stay.
+    pub fn stop_writers(&mut self) {
+        for (keys, writer) in self.keys.iter_mut().zip(self.writers.drain(..)) {
+            keys.extend(writer.stop().keys);
+        }
+    }
+
+    /// Runs a job that loses recent writes by design, while clients go on writing.
+    pub fn losing_writes(&mut self, job: impl FnOnce(&Self)) {
+        self.stop_writers();
+        self.start_writers();
+        job(self);
+        self.start_writers();
+    }
+
+    pub fn json(&self, arguments: &str) -> Value {
+        let printed = self.lab.ctl(&format!("{arguments} --json"));
+        printed
+            .stdout
+            .parse()
+            .unwrap_or_else(|_| panic!("{printed:?}"))
+    }
+
+    pub fn await_verdict(&self, is_expected: impl Fn(&Value) -> bool) {
+        for cluster in self.clusters {
+            self.await_view(cluster, |view| is_expected(&view["verdict"]));
+        }
+    }
+
+    pub fn await_view(&self, cluster: &str, is_expected: impl Fn(&Value) -> bool) -> Value {
+        let start = Instant::now();
+        loop {
+            let view = self.json(&format!("show {cluster}"));
+            if is_expected(&view) {
+                return view;
+            }
+            assert!(
+                start.elapsed().as_secs() < 150,
+                "{cluster}: {} {}",
+                view["verdict"],
+                view["issues"]
+            );
+            std::thread::sleep(std::time::Duration::from_secs(1));
+        }
+    }
+
+    /// Returns when Quorate has noticed it.
+    pub fn lose(&self, hosts: &[&str]) {
+        hosts.iter().for_each(|host| self.lab.power_off(host));
+        for cluster in self.clusters {
+            self.await_view(cluster, |view| {
+                let has_leader = view["leader"]["status"] == "agreed";
+                view["verdict"] != "ok"
+                    && view["quorum"]["answering"] == 3 - hosts.len()
+                    && view["quorum"]["participating"] != 3
+                    && has_leader == (hosts.len() == 1)
+            });
+        }
+    }
+
+    /// Runs a job that must succeed, and prints its time.
+    pub fn run(&self, arguments: &str) -> String {
+        let start = Instant::now();
+        let output = self.lab.run("ops", &one_command(arguments)).success();
+        eprintln!("{:.0?}: {arguments}", start.elapsed());
+        output
+    }
+
+    /// Runs it for both clusters at the same time. `CLUSTER` stands for the name.
+    pub fn run_for_each(&self, arguments: &str) {
+        std::thread::scope(|scope| {
+            for cluster in self.clusters {
+                scope.spawn(move || self.run(&arguments.replace("CLUSTER", cluster)));
+            }
+        });
+    }
+
+    /// Takes a snapshot of each cluster, and then writes the key `late`.
+    pub fn take_snapshots(&self) {
+        for cluster in self.clusters {
+            self.lab
+                .ctl(&format!("snapshot {cluster} --reason drill --yes --wait"))
+                .success();
+            self.lab.put(cluster, "late", "written");
+        }
+    }
+
+    pub fn assert_restored(&self, hosts: &[&str]) {
+        for cluster in self.clusters {
+            assert_eq!(self.lab.get(cluster, "late"), None, "{cluster}");
+        }
+        for host in hosts.iter().chain(&["ops"]) {
+            let find = "sudo find /tmp /var/tmp /var/lib /opt /srv /home -ignore_readdir_race -path '*/tmp/quorate[-.]*' -o -path '*/.quorate/*/snapshot'";
+            assert_eq!(self.lab.run(host, find).success(), "", "a copy on {host}");
+        }
+    }
+
+    /// Reboots all hosts. Both clusters must return on exactly these, with all data.
+    pub fn assert_lasts(&mut self, hosts: &[&str]) {
+        self.lab.reboot_all();
+        self.stop_writers();
+        for (cluster, keys) in self.clusters.iter().zip(&self.keys) {
+            self.lab.assert_healthy(cluster, hosts, keys);
+        }
+        self.await_verdict(|verdict| verdict == "ok");
+        self.start_writers();
+    }
+
+    pub fn assert_off(&self, host: &str) {
+        let started = "sudo journalctl --quiet --boot _COMM=etcd _COMM=bao _COMM=vault";
+        assert_eq!(self.lab.run(host, started).success(), "", "{host}");
+    }
+
+    /// Gives a printed command to the user's shell.
+    pub fn paste(&self, host: &str, command: &str) -> String {
+        self.lab
+            .run(host.trim_end_matches(".lab.test"), command)
+            .success()
+    }
+
+    /// Carries out a plan without the runner.
+    pub fn run_by_pasting(&self, arguments: &str) {
+        let plan = self.json(&format!("{arguments} --reason drill --yes"));
+        let id = plan["id"].as_str().unwrap();
+        let mut pasted = None;
+        wait::blocking_until(arguments, wait::seconds(300).every_ms(1_000), || {
+            let plan = self.json(&format!("plan show {id}"));
+            let mut steps = plan["steps"].as_array().unwrap().iter().zip(1..);
+            let Some((step, number)) = steps.find(|(step, _)| step["state"] != "done") else {
+                return plan["state"] == "succeeded";
+            };
+            assert!(plan["outcome"].is_null(), "{}", plan["outcome"]);
+            if plan["state"] == "waiting" && step["machine_task"]["action"]["type"] != "unseal" {
+                if pasted.replace(number) != Some(number) {
+                    let host = step["host"].as_str().unwrap_or("ops");
+                    self.paste(host, step["command"].as_str().unwrap());
+                }
+                if step["needs_confirmation"] == true {
+                    // It is refused until the node responds.
+                    let _ = self.lab.ctl(&format!("plan confirm {id} --step {number}"));
+                }
+            }
+            false
+        });
+    }
+}
