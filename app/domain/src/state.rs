@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use quorate_model::{
     ChangeId, ForcedRecovery, Kind, LogPosition, Member, MemberId, Observation, OpenWork,
-    Registration, RestoreTestStatus, Rollback, SnapshotStatus, Split, Term, Timestamp, Traffic,
-    TrafficReport,
+    Registration, RestoreTestStatus, Rollback, SnapshotStatus, Split, TaskMember, Term, Timestamp,
+    Traffic, TrafficReport,
 };
 use serde::{Deserialize, Serialize};
 
@@ -126,6 +126,17 @@ pub struct Lineage {
     /// The last voters that have left, until a member has their address again. They are not polled for that.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub retired: Vec<Member>,
+    /// Watched without credentials.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub kept_off: Vec<KeptOff>,
+}
+
+/// A member that a plan under systemd has removed, and counts as kept off.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KeptOff {
+    pub id: MemberId,
+    pub member: TaskMember,
+    pub since: Timestamp,
 }
 
 impl Lineage {

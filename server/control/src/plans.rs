@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::{permission::allows, plan, policy::Restraint};
 use quorate_model::{
-    ClusterName, MaintenanceEnd, Permission, Plan, PlanState,
+    ClusterName, Deployment, MaintenanceEnd, Permission, Plan, PlanState, PlanStepState,
     audit::{AuditAction, EntryKind, Outcome},
 };
 use serde_json::json;
@@ -185,8 +185,40 @@ impl Plans {
         self.table
             .record_and_save(&self.core, draft, row, requester)
             .await?;
+        self.watch_removed(&run.plan(), &plan);
         self.show(run, plan);
         Ok(())
+    }
+
+    /// Only under systemd does a plan keep a removed member off.
+    fn watch_removed(&self, before: &Plan, plan: &Plan) {
+        let Some(monitor) = self.monitor.clusters.get(&plan.cluster) else {
+            return;
+        };
+        if !matches!(
+            monitor.registration().hosts.deployment,
+            Deployment::Systemd { .. }
+        ) {
+            return;
+        }
+        let done = before
+            .current()
+            .and_then(|(at, _)| plan.steps.get(at))
+            .filter(|step| step.state == PlanStepState::Done);
+        let due = plan
+            .current()
+            .filter(|_| plan.state.is_active())
+            .map(|(_, step)| step);
+        let now = self.core.now();
+        let has_changed = monitor
+            .state
+            .write()
+            .memory
+            .lineage
+            .follow_steps(done, due, now);
+        if has_changed {
+            monitor.save_lineage();
+        }
     }
 
     fn show(&self, run: &PlanRun, plan: Plan) {

@@ -15,7 +15,7 @@ pub use self::{
     custom::{etcd_options, listen_url},
     reported::{PLACEHOLDER, Reported, quoted},
     script::Script,
-    snapshot::{SnapshotUse, discard_snapshot, fetch_snapshot, receive_snapshot},
+    snapshot::{SnapshotUse, discard_snapshot, fetch_snapshot, receive_snapshot, remove_snapshots},
     task::Target,
 };
 

@@ -19,11 +19,17 @@ pub enum SnapshotUse<'a> {
 /// Several members may share a machine, and each removes its own copy.
 pub(crate) fn path(job: &str, member: &TaskMember) -> String {
     let name = Reported::name(&member.name);
-    format!(
-        "/var/tmp/quorate-{}/{}.snap",
-        job_name(job).as_ref(),
-        name.as_ref()
-    )
+    format!("{}/{}.snap", folder(job), name.as_ref())
+}
+
+fn folder(job: &str) -> String {
+    format!("/var/tmp/quorate-{}", job_name(job).as_ref())
+}
+
+/// A line to paste that removes all copies of `job` from a machine.
+#[must_use]
+pub fn remove_snapshots(job: &str) -> String {
+    format!("sudo rm -rf {}", quoted(&folder(job)))
 }
 
 pub(crate) fn set_values(script: &mut Builder, task: &MachineTask) {

@@ -204,6 +204,13 @@ impl Backend for Openbao {
         self.inspect_node(url, wait).await
     }
 
+    async fn has_data_at(&self, url: &Url, wait: Duration) -> Option<bool> {
+        let cluster_id = self.cluster.state().cluster_id.clone();
+        self.node(url, wait)
+            .has_data_of(cluster_id.as_deref())
+            .await
+    }
+
     async fn log_in_at(&self, url: &Url, wait: Duration) {
         self.log_in_at_recovered(url, wait).await;
     }

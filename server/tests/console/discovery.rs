@@ -145,9 +145,10 @@ fn check_prints_one_result_per_discovery_source() {
     let printed = String::from_utf8(checked.stdout).unwrap();
     let lines: Vec<&str> = printed.lines().collect();
     assert_eq!(checked.status.code(), Some(1), "{printed}");
-    let [line, hint, "1 problem found."] = lines.as_slice() else {
+    let [user, line, hint, "1 problem found."] = lines.as_slice() else {
         panic!("{printed}")
     };
+    assert!(user.starts_with("ok    service  Checked as"), "{user}");
     let expected = format!("FAIL  real  connection-refused: Cannot discover members with {seed}");
     assert!(line.starts_with(&expected), "{line}");
     assert!(hint.starts_with("      "), "{hint}");

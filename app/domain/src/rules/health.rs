@@ -6,7 +6,7 @@ use quorate_model::{
     Thresholds, Timestamp,
 };
 
-pub use crate::state::{ClusterState, Lineage, Memory, Trends};
+pub use crate::state::{ClusterState, KeptOff, Lineage, Memory, Trends};
 use crate::{
     rules::{
         issues,

@@ -360,6 +360,13 @@ pub(crate) fn keep_retired_off(retired: &[&str]) -> NextStep {
     ))
 }
 
+pub(crate) fn remove_decrypted_copies(hosts: &[&str]) -> String {
+    format!(
+        "If you have sent the snapshot manually, remove its decrypted copy: run the command on {}.",
+        listed(hosts)
+    )
+}
+
 pub(crate) fn back_to_full_size(
     goal: &Goal,
     cluster: &ClusterName,

@@ -166,10 +166,15 @@ impl Plans {
         }
         // Quorate sends its credential to these addresses.
         let is_known = |address: &str| view.members.iter().any(|member| member.is_at(address));
-        for entry in goal.with() {
-            let address = entry
-                .split_once('=')
-                .map_or(entry.as_str(), |(_, address)| address);
+        let uses_api_address = view.kind.membership_rules().join.uses_api_address();
+        // The goal may have bare hosts.
+        let named = plan.recovery.iter().filter(|_| !goal.with().is_empty());
+        for member in named.flat_map(|recovery| &recovery.members) {
+            let address = member
+                .api_address
+                .as_deref()
+                .filter(|_| uses_api_address)
+                .unwrap_or(&member.address);
             if !is_known(address) {
                 monitor.may_join_at(address)?;
             }

@@ -114,6 +114,11 @@ pub(crate) trait Backend: Sized + Send + Sync {
     /// What the node at `url` reports, for `Driver::probe`; `None` if it reports no status.
     async fn inspect(&self, url: &Url, wait: Duration) -> Option<NodeProbe>;
 
+    /// Whether the node has data of this cluster, if it tells that without credentials.
+    async fn has_data_at(&self, _url: &Url, _wait: Duration) -> Option<bool> {
+        None
+    }
+
     /// As `Driver::log_in_at`.
     async fn log_in_at(&self, url: &Url, wait: Duration);
 

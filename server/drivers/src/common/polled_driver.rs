@@ -6,6 +6,7 @@ use std::{
 };
 
 use async_trait::async_trait;
+use futures::future::join_all;
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
     Applied, Depth, Diagnosis, Driver, PollContext, RestartTest, SnapshotTarget,
@@ -28,6 +29,7 @@ use super::{
     replacement::Decision,
     traffic,
 };
+use crate::http::origin;
 
 /// How long a poll waits for a connection to a former voter, whose machine is usually off.
 const CONNECTS_WITHIN: Duration = Duration::from_millis(250);
@@ -52,6 +54,26 @@ impl<B: Backend> PolledDriver<B> {
             peer_ports: Mutex::default(),
             starts: Mutex::default(),
         }
+    }
+
+    /// What runs where a plan has kept a member off. The machine may have another owner, so it gets no token or password.
+    async fn returned_members(&self, context: &PollContext, deadline: Duration) -> Vec<Note> {
+        let checks = context.lineage.kept_off.iter().map(|node| async move {
+            let address = node.member.api_address.clone()?;
+            let url = origin(&address).ok()?;
+            let wait = CONNECTS_WITHIN.min(deadline);
+            if !self
+                .backend
+                .connections()
+                .is_listening(&address, wait)
+                .await
+            {
+                return None;
+            }
+            let has_data = self.backend.has_data_at(&url, deadline / 2).await;
+            Some(Note::FormerVoter { address, has_data })
+        });
+        join_all(checks).await.into_iter().flatten().collect()
     }
 
     fn update_from(&self, context: &PollContext) {
@@ -82,8 +104,9 @@ impl<B: Backend> Driver for PolledDriver<B> {
             .foreign()
             .to_vec();
         let connections = self.backend.connections();
-        let (mut observation, listening) = tokio::join!(
+        let (mut observation, returned, listening) = tokio::join!(
             self.pulse.poll(&self.backend, depth, deadline),
+            self.returned_members(context, deadline),
             listening_former_voters(connections, &foreign, CONNECTS_WITHIN.min(deadline))
         );
         if depth > Depth::Pulse {
@@ -94,6 +117,7 @@ impl<B: Backend> Driver for PolledDriver<B> {
             .explain_absences(&observation, EXPLAINS_WITHIN)
             .await;
         observation.notes.extend(notes);
+        observation.notes.extend(returned);
         for address in listening {
             let is_noted = |note: &Note| matches!(note, Note::FormerVoter { address: at, .. } if *at == address);
             if !observation.notes.iter().any(is_noted) {

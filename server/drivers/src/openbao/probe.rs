@@ -187,6 +187,12 @@ impl NodeClient<'_> {
         })
     }
 
+    /// Sends no token. A sealed node does not name its cluster.
+    pub async fn has_data_of(&self, cluster_id: Option<&str>) -> Option<bool> {
+        let health = self.health().await.ok()?.health.ok()?;
+        Some(health.initialized && health.cluster_id.as_deref()? == cluster_id?)
+    }
+
     pub async fn sys_leader(&self) -> Result<SysLeader, RequestError> {
         read_json(&self.get_without_token("sys/leader").send().await?)
     }

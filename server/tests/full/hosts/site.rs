@@ -21,6 +21,16 @@ pub fn one_command(arguments: &str) -> String {
     format!("quorate ctl {arguments} --run --reason drill --yes 2>&1")
 }
 
+/// The command that a critical issue has for this host.
+pub fn advice_for<'a>(view: &'a Value, host: &str) -> Option<&'a str> {
+    let issues = view["issues"].as_array()?.iter();
+    issues
+        .filter(|issue| issue["severity"] == "critical")
+        .flat_map(|issue| issue["next_steps"].as_array().unwrap())
+        .filter(|step| step["text"].as_str().unwrap().contains(host))
+        .find_map(|step| step["command"].as_str())
+}
+
 impl<'a> Site<'a> {
     /// `second` is the name of the cluster next to etcd.
     pub fn new(lab: &'a Lab, second: &'static str) -> Self {

@@ -13,6 +13,7 @@ use crate::{
 
 /// Runs after all other issues, because it replaces those that are only its symptoms.
 pub(super) fn lineage_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
+    retired::returned_members(status, found);
     if let Some(member) = own_cluster(status) {
         let symptoms = [IssueCode::TwoClusters, IssueCode::MemberMisread];
         let id = Some(&member.member.id);

@@ -3,9 +3,10 @@
 use quorate_deployments::{Target, script};
 use quorate_model::{
     Issue, IssueCode, MachineAction, MachineTask, Member, MemberId, NextStep, Note, PeerAddress,
-    TaskMember,
+    Severity, TaskMember,
 };
 
+use super::issue_key;
 use crate::{
     rules::{observe::status::ClusterStatus, planning::plan::tasks},
     text,
@@ -63,6 +64,39 @@ pub(super) fn keep_removed_off(
         }
         // A template needs its name.
         None => NextStep::manual(advice),
+    }
+}
+
+/// Members that run although a plan counts them as kept off. Raft has removed them, so they restrict no change.
+pub(super) fn returned_members(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
+    let code = IssueCode::RemovedStillRunning;
+    for node in &status.memory.lineage.kept_off {
+        let running = status.observation.notes.iter().find_map(|note| match note {
+            Note::FormerVoter { address, has_data }
+                if *has_data != Some(false)
+                    && node.member.api_address.as_ref() == Some(address) =>
+            {
+                Some((address, has_data.is_some()))
+            }
+            _ => None,
+        });
+        let Some((address, is_certain)) = running else {
+            continue;
+        };
+        let mut statement = text::removed_runs_again(&node.member.name, address, is_certain);
+        for step in &mut statement.next_steps {
+            *step = keep_removed_off(status, &node.id, address, step.text.clone());
+        }
+        let key = issue_key(&code, Some(node.id.as_str()));
+        let since = status
+            .memory
+            .issue_since
+            .get(&key)
+            .copied()
+            .unwrap_or(status.observation.taken_at);
+        let id = Some(node.id.clone());
+        found.retain(|issue| issue.code != code || issue.member != id);
+        found.push(Issue::new(code, id, since, Severity::Critical, statement));
     }
 }
 

@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 
 use quorate_model::{
-    ForcedRecovery, Leader, LeadingNode, LogPosition, Member, MemberId, Membership, Note,
-    Observation, Rollback, SelfReport, Split, Timestamp,
+    ForcedRecovery, Leader, LeadingNode, LogPosition, MachineAction, Member, MemberId, Membership,
+    Note, Observation, PlanStep, Rollback, SelfReport, Split, Task, Timestamp,
 };
 
 use crate::{
     rules::observe::{leader::active_report, quorum::majority},
-    state::Lineage,
+    state::{KeptOff, Lineage},
 };
 
 /// A new leader may report old figures for this long, in milliseconds.
@@ -30,7 +30,7 @@ impl Lineage {
         let mut next = Self::default();
         if !has_new_id {
             (next.abandoned, next.earlier_ids) = (self.abandoned, self.earlier_ids);
-            next.retired = self.retired;
+            (next.retired, next.kept_off) = (self.retired, self.kept_off);
             match self.recovery {
                 Some(recovery) if recovery.is_reversed => {
                     next.abandoned
@@ -67,10 +67,46 @@ impl Lineage {
             accepted_at: Some(now),
             earlier_ids,
             retired: self.retired,
+            kept_off: self.kept_off,
             ..Self::default()
         };
         next.retire(retired);
         next
+    }
+
+    /// Follows a plan under systemd: watches the member that the step `done` has kept off, until a step
+    /// that is `due` uses its machine again. Returns whether that has changed anything.
+    pub fn follow_steps(
+        &mut self,
+        done: Option<&PlanStep>,
+        due: Option<&PlanStep>,
+        now: Timestamp,
+    ) -> bool {
+        let before = self.kept_off.clone();
+        if let Some(step) = done.filter(|step| step.task == Task::StopNode)
+            && let (Some(id), Some(task)) = (&step.member_id, &step.machine_task)
+        {
+            let mut member = task.member.clone();
+            let known = self.retired.iter().find(|node| node.id == *id);
+            member.api_address = member.api_address.or_else(|| known?.api_address.clone());
+            self.kept_off.insert(
+                0,
+                KeptOff {
+                    id: id.clone(),
+                    member,
+                    since: now,
+                },
+            );
+            self.kept_off.truncate(MOST_RETIRED);
+        }
+        if let Some(task) = due.and_then(|step| step.machine_task.as_ref())
+            && !task.is_check
+            && !matches!(task.action, MachineAction::KeepOff | MachineAction::Retire)
+        {
+            self.kept_off
+                .retain(|node| !node.member.host.eq_ignore_ascii_case(&task.member.host));
+        }
+        self.kept_off != before
     }
 
     fn retire(&mut self, nodes: &[Member]) {
@@ -216,6 +252,13 @@ impl Lineage {
     }
 
     fn forget_former_voters(&mut self, observation: &Observation) {
+        self.kept_off.retain(|node| {
+            let is_emptied = observation.notes.iter().any(|note| {
+                matches!(note, Note::FormerVoter { address, has_data: Some(false) }
+                    if node.member.api_address.as_ref() == Some(address))
+            });
+            !is_emptied && observation.taken_at.since(node.since) <= FORMER_VOTERS_POLLED_MS
+        });
         let Some(recovery) = self
             .recovery
             .as_mut()
@@ -269,6 +312,12 @@ impl Lineage {
         self.retired.retain(|node| {
             membership.members.iter().all(|member| {
                 member.address != node.address && member.api_address != node.api_address
+            })
+        });
+        self.kept_off.retain(|node| {
+            membership.members.iter().all(|member| {
+                node.member.raft_address.as_ref() != Some(&member.address)
+                    && node.member.api_address != member.api_address
             })
         });
         let is_majority = u32::try_from(former.len()).is_ok_and(|left| left >= needed.max(1));

@@ -61,6 +61,21 @@ pub fn former_voters_running(with_data: &[&str], sealed: &[&str]) -> Statement {
     )
 }
 
+pub(crate) fn removed_runs_again(name: &str, address: &str, is_certain: bool) -> Statement {
+    let (state, advice) = if is_certain {
+        ("It has its old data.", format!("Stop {name}."))
+    } else {
+        (
+            "Quorate cannot see whether it has its old data.",
+            format!("Stop {name}, unless you have emptied it for a new use."),
+        )
+    };
+    Statement::new(
+        format!("{name} was removed and must stay off, but {address} accepts connections. {state}"),
+        vec![NextStep::manual(advice)],
+    )
+}
+
 pub(crate) fn run_on(advice: &str, host: &str) -> String {
     format!("{advice} To keep it off, run the command on {host}.")
 }

@@ -414,9 +414,10 @@ fn plan_stops_if_the_cluster_heals_before_the_rewrite() {
     for mut run in lost_runs().flat_map(Run::healed_at_each_step) {
         assert_eq!(run.poll(), Next::Stop(StopReason::Healed), "{:?}", run.plan);
         for step in &run.plan.next_steps {
+            let cleans_up = step.plan.is_none() && step.text.contains("remove its decrypted copy");
             assert!(
-                matches!(step.plan, Some(Goal::Recover { undo: Some(_), .. })),
-                "only starting the stopped members is offered: {step:?}"
+                cleans_up || matches!(step.plan, Some(Goal::Recover { undo: Some(_), .. })),
+                "only starting the stopped members and cleaning up are offered: {step:?}"
             );
         }
     }

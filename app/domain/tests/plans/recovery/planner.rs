@@ -342,3 +342,32 @@ fn saved_inspection_changes_scripts_but_not_the_digest() {
         assert_eq!(before.digest, after.digest);
     }
 }
+
+#[test]
+fn new_machine_is_named_by_its_host() {
+    for kind in [Kind::Etcd, Kind::Openbao] {
+        let scene = Scene::new(kind, &[crate::cluster::Process::Stopped; 3], &[]);
+        let members = |entry: String| {
+            let goal = Goal::Recover {
+                from: None,
+                from_snapshot: Some("new".to_owned()),
+                undo: None,
+                with: vec![entry],
+            };
+            scene.plan(&goal).recovery.unwrap().members
+        };
+        let lost = &scene.view.members[0];
+        let known = lost
+            .api_address
+            .as_ref()
+            .filter(|_| has_seal(kind))
+            .unwrap_or(&lost.address);
+        let full = known.replace(quorate_model::PeerAddress::host_of(known), "new.example");
+        for name in ["", "n9="] {
+            assert_eq!(
+                members(format!("{name}new.example")),
+                members(format!("{name}{full}"))
+            );
+        }
+    }
+}

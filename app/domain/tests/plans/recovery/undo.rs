@@ -301,3 +301,27 @@ fn member_that_runs_again_holds_up_the_switch() {
     let stop = positions(&undo_of_restore(), &[Step::Stop])[0];
     assert_eq!(decision(Step::SwitchBack, |_| ()), Next::Reopen(stop));
 }
+
+#[test]
+fn cancelled_restore_offers_to_remove_unused_copies() {
+    let scene = etcd(&[Running; 3]);
+    for (step, has_copies) in [
+        (Step::Save, false),
+        (Step::Fetch, true),
+        (Step::Rewrite, true),
+        (Step::AwaitLeader, false),
+    ] {
+        let ended = cancelled(restore(), "first", step, &scene);
+        let task = ended
+            .steps
+            .iter()
+            .find_map(|step| step.machine_task.as_ref());
+        let remove = format!("sudo rm -rf /var/tmp/quorate-{}", task.unwrap().job);
+        let mut commands = ended.next_steps.iter().flat_map(|step| &step.command);
+        assert_eq!(
+            commands.any(|command| *command == remove),
+            has_copies,
+            "{step:?}"
+        );
+    }
+}

@@ -2,7 +2,7 @@
 
 use crate::hosts::{
     lab::{FIRST_HOSTS, Lab},
-    site::{Site, one_command},
+    site::{Site, advice_for, one_command},
 };
 
 #[test]
@@ -28,6 +28,16 @@ fn replaces_a_dead_host_and_a_member_on_its_own_machine() {
                 .all(|word| line.contains(word))),
         "{audit}"
     );
+
+    // A removed etcd exits by itself.
+    lab.run("ops", "sudo systemctl restart quorate").success();
+    lab.power_on("h2");
+    let view = site.await_view("bao", |view| advice_for(view, "h2").is_some());
+    site.paste("h2", advice_for(&view, "h2").unwrap());
+    site.await_view("bao", |view| advice_for(view, "h2").is_none());
+    lab.run("h2", "! sudo systemctl start openbao && ! pidof bao")
+        .success();
+    lab.power_off("h2");
 
     site.run_for_each("replace CLUSTER h3 --with h3.lab.test");
     lab.run("h3", "sudo sh -c 'ls /var/lib/etcd/default/.quorate/*/former/member /opt/openbao/data/.quorate/*/former/vault.db'").success();

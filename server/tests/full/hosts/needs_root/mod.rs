@@ -1,9 +1,11 @@
 //! Each test has a lab of its own.
 
 mod check;
+mod hostile;
 mod installations;
 mod interruptions;
 mod layouts;
 mod members;
 mod reboot;
 mod recovery;
+mod terminal;

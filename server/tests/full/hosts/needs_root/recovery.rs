@@ -1,21 +1,9 @@
 //! Lost hosts, and restores that go wrong.
 
-use serde_json::Value;
-
 use crate::hosts::{
     lab::{FIRST_HOSTS, Lab},
-    site::{Site, one_command},
+    site::{Site, advice_for, one_command},
 };
-
-/// The command that a critical issue has for this host.
-fn advice_for<'a>(view: &'a Value, host: &str) -> Option<&'a str> {
-    let issues = view["issues"].as_array()?.iter();
-    issues
-        .filter(|issue| issue["severity"] == "critical")
-        .flat_map(|issue| issue["next_steps"].as_array().unwrap())
-        .filter(|step| step["text"].as_str().unwrap().contains(host))
-        .find_map(|step| step["command"].as_str())
-}
 
 #[test]
 fn returns_to_three_voters_after_losing_two_hosts() {
@@ -51,6 +39,8 @@ fn rebuilds_from_snapshots_after_losing_all_hosts() {
         site.take_snapshots();
         FIRST_HOSTS.iter().for_each(|host| lab.power_off(host));
         site.await_verdict(|verdict| verdict == "unknown");
+        let refused = lab.ctl("recover etcd --from-snapshot latest --with h4.other.test --dry-run 2>&1");
+        assert!(refused.code != Some(0) && refused.stdout.contains("https://h4.other.test:2380"), "{refused:?}");
         site.run_for_each(
             "recover CLUSTER --from-snapshot latest --with h4.lab.test --refill h5.lab.test h6.lab.test --gone h1.lab.test h2.lab.test h3.lab.test",
         );

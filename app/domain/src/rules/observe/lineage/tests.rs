@@ -1,8 +1,8 @@
 #![allow(clippy::expect_used)]
 
 use quorate_model::{
-    Action, ClusterView, Issue, IssueCode, Kind, LeadingNode, Level, Note, ReasonCode, Term,
-    Verdict,
+    Action, ClusterView, Issue, IssueCode, Kind, LeadingNode, Level, MachineAction, MachineTask,
+    Note, PlanStep, ReasonCode, Severity, Task, Term, Verdict,
 };
 
 use crate::{rules::preflight, state::Memory, test_cluster::TestCluster};
@@ -313,4 +313,64 @@ fn later_recovery_keeps_former_voters_that_it_does_not_adopt() {
         former.iter().map(|voter| &voter.name).collect::<Vec<_>>(),
         ["n3"]
     );
+}
+
+fn step_on_n4(task: Task, action: MachineAction) -> PlanStep {
+    let member = crate::rules::planning::plan::tasks::member_of(&TestCluster::voters(4).members[3]);
+    PlanStep {
+        member_id: Some("n4".into()),
+        machine_task: Some(MachineTask::new("", member, action)),
+        ..PlanStep::new(task, 1_000)
+    }
+}
+
+/// `next`, after a plan has kept n4 off.
+fn after_removal(next: TestCluster) -> TestCluster {
+    let mut before = TestCluster::voters(3);
+    let stop = step_on_n4(Task::StopNode, MachineAction::KeepOff);
+    assert!(
+        before
+            .memory
+            .lineage
+            .follow_steps(Some(&stop), None, before.at)
+    );
+    after_restart(before, next)
+}
+
+fn with_n4_running(has_data: Option<bool>) -> TestCluster {
+    let address = N2.replace("n2", "n4");
+    after_removal(TestCluster::voters(3).note(Note::FormerVoter { address, has_data }))
+}
+
+#[test]
+fn removed_member_that_returns_is_critical() {
+    for has_data in [Some(true), None] {
+        let view = under_systemd(with_n4_running(has_data));
+        let issue = view
+            .issue(IssueCode::RemovedStillRunning)
+            .expect("an issue");
+        assert_eq!(issue.severity, Severity::Critical);
+        assert!(issue.next_steps[0].has_script() && issue.restriction.is_none());
+    }
+}
+
+#[test]
+fn removed_member_is_watched_until_it_may_join_again() {
+    let watched = |cluster: TestCluster| cluster.poll().memory.lineage.kept_off.len();
+    assert_eq!(watched(after_removal(TestCluster::voters(3))), 1);
+    assert_eq!(watched(after_removal(TestCluster::voters(4))), 0);
+    assert_eq!(watched(with_n4_running(Some(false))), 0);
+
+    let mut planned = with_n4_running(None);
+    let address = N2.replace("n2", "n4");
+    let join = MachineAction::Join {
+        peers: Vec::new(),
+        is_name_chosen: false,
+    };
+    let start = step_on_n4(Task::StartNode { address }, join);
+    planned
+        .memory
+        .lineage
+        .follow_steps(None, Some(&start), planned.at);
+    assert_eq!(watched(planned), 0);
 }

@@ -4,7 +4,8 @@ use std::net::Ipv6Addr;
 
 use quorate_deployments::Reported;
 use quorate_model::{
-    ClusterView, MachineAction, MachineTask, MemberIds, MemberState, MemberView, PeerAddress, Task,
+    ClusterView, MachineAction, MachineTask, Member, MemberIds, MemberState, MemberView,
+    PeerAddress, Task,
 };
 
 use super::{
@@ -143,18 +144,49 @@ pub(super) fn full_address(
         .copied()
         .chain(&view.members)
         .find_map(address_of)?;
+    Some(on_host(&pattern, host))
+}
+
+/// [`full_address`] for `[NAME=]HOST` in a recovery, where only `former` may still have the members. What it
+/// cannot complete stays as it is.
+pub(super) fn full_entry(view: &ClusterView, former: &[Member], entry: &str) -> String {
+    let typed = entry.split_once('=').map_or(entry, |(_, typed)| typed);
+    let host = typed.trim_matches(['[', ']']);
+    let address_of = |member: &Member| {
+        if view.kind.membership_rules().join.uses_api_address() {
+            member.api_address.clone()
+        } else {
+            member.address.split(',').next().map(str::to_owned)
+        }
+    };
+    let like_former = || {
+        if Reported::name(host).is_placeholder() || view.members_matching(host).len() > 1 {
+            return None;
+        }
+        let own = former.iter().find(|member| member.name == host);
+        own.and_then(address_of)
+            .or_else(|| Some(on_host(&former.iter().find_map(address_of)?, host)))
+    };
+    let name = entry.strip_suffix(typed).unwrap_or_default();
+    full_address(view, &[], typed)
+        .or_else(like_former)
+        .map_or_else(|| entry.to_owned(), |address| format!("{name}{address}"))
+}
+
+/// `host` with the scheme and the port of `pattern`.
+fn on_host(pattern: &str, host: &str) -> String {
     let scheme = match pattern.split_once("://") {
         Some((scheme, _)) => format!("{scheme}://"),
         None if pattern.starts_with("tls:") => "tls:".to_owned(),
         None => String::new(),
     };
-    let port = PeerAddress::of(&pattern)
+    let port = PeerAddress::of(pattern)
         .port
         .map(|port| format!(":{port}"))
         .unwrap_or_default();
-    Some(if host.contains(':') {
+    if host.contains(':') {
         format!("{scheme}[{host}]{port}")
     } else {
         format!("{scheme}{host}{port}")
-    })
+    }
 }

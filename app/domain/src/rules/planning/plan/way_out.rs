@@ -1,9 +1,11 @@
 //! How to go on or back after a plan has stopped. Nothing is rolled back, so the way on is a new plan
 //! for what remains.
 
+use quorate_deployments::remove_snapshots;
 use quorate_model::{
-    Action, ChangeState, Check, ClusterView, Goal, Member, MemberIds, MemberState, MemberView,
-    NextStep, NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode, SourceKind, Task,
+    Action, ChangeState, Check, ClusterView, Goal, MachineTask, Member, MemberIds, MemberState,
+    MemberView, NextStep, NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode,
+    RecoveryStep, SourceKind, Task,
 };
 
 use super::{StepEvidence, Subject, comparison::Comparison, has_other_members};
@@ -44,6 +46,7 @@ pub(super) fn way_out(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep>
             .into_iter()
             .chain((!has_healed).then_some(again))
             .chain(super::recovery::undo::offers(plan, evidence))
+            .chain(remove_copies(plan, at))
             .collect();
     }
     if matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment) {
@@ -86,6 +89,40 @@ pub(super) fn way_out(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep>
         learners.map(|learner| text::go_back_by_removing(view, &learner.name, remove(learner))),
     );
     steps
+}
+
+/// For the copies of the snapshot that no task has used, and thereby removed, before the step `at`.
+fn remove_copies(plan: &Plan, at: usize) -> Option<NextStep> {
+    let fetches = |step: &PlanStep| {
+        matches!(
+            step.task,
+            Task::Recover {
+                step: RecoveryStep::Fetch,
+                ..
+            }
+        )
+    };
+    if !plan.steps.iter().take(at + 1).any(fetches) {
+        return None;
+    }
+    let unused: Vec<&MachineTask> = plan
+        .steps
+        .iter()
+        .skip(at)
+        .filter_map(|step| step.machine_task.as_ref())
+        .filter(|task| task.action.snapshot().is_some())
+        .collect();
+    let command = remove_snapshots(&unused.first()?.job);
+    let mut hosts: Vec<&str> = unused
+        .iter()
+        .map(|task| task.member.host.as_str())
+        .collect();
+    hosts.sort_unstable();
+    hosts.dedup();
+    Some(NextStep::command(
+        text::remove_decrypted_copies(&hosts),
+        command,
+    ))
 }
 
 /// What the planner answers once the present plan has ended.

@@ -11,7 +11,11 @@ use sha2::{Digest as _, Sha256};
 use super::{
     Choice, ChosenSource, LOST, cluster_id_of, invalid, survivors::Survivor, tasks::task_of,
 };
-use crate::{rules::planning::plan::tasks, text, text::RecoveryFacts};
+use crate::{
+    rules::planning::plan::{machines::full_entry, tasks},
+    text,
+    text::RecoveryFacts,
+};
 
 /// A new etcd history starts this far above the old one, so that no client takes its cache for current.
 const REVISION_BUMP: u64 = 1_000_000_000;
@@ -196,8 +200,13 @@ impl Choice<'_> {
                     .collect()
             }
             _ if !self.with.is_empty() => {
+                let with: Vec<String> = self
+                    .with
+                    .iter()
+                    .map(|entry| full_entry(self.situation.view, &former, entry))
+                    .collect();
                 text::of_backend(kind)
-                    .new_machines(self.with, &former)
+                    .new_machines(&with, &former)
                     .map_err(|entry| invalid(text::not_a_machine(kind, entry)))?
             }
             _ if kind.recovery_procedure() == RecoveryProcedure::RebuildVoters => {
