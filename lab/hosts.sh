@@ -11,7 +11,7 @@
 #   slow SECONDS HOST...  delay each shutdown, while the members still run
 #   unseal [HOST...]    wait for these members and unseal them (default: those that are sealed now)
 #   ssh HOST [COMMAND]  as the user admin, who has sudo
-#   logs                print the last log lines of Quorate and of the members
+#   logs                print the last log lines of systemd, Quorate and the members
 #   run COMMAND...      run a program of this machine in the network of ops, where Quorate is at 127.0.0.1:7878
 #   down                remove the lab
 #   image               only build the Debian system, which stays in target/lab
@@ -252,13 +252,16 @@ reboot_host() {
     retry has_other_boot_id "$1" "$before"
 }
 
+# From outside, because the host may hang or be off. init.scope is systemd itself.
 print_logs() {
-    local name units=(quorate)
+    local name units=(init.scope quorate)
     for name in "${ROWS[@]}"; do
         select_row "$name"
         units+=("$unit")
     done
-    login "$1" "for unit in ${units[*]}; do sudo journalctl --quiet --lines 15 --unit \$unit; done" | cut -c -300 || true
+    for name in "${units[@]}"; do
+        journalctl --directory "$1/upper/var/log/journal" --quiet --lines 20 --unit "$name" | cut -c -300 || true
+    done
 }
 
 install_quorate() {
@@ -356,11 +359,7 @@ main() {
     slow) for host in "${@:2}"; do login "$host" sudo /opt/lab/setup.sh slow_shutdown "$1"; done ;;
     unseal) login ops lab-client unseal "$@" ;;
     ssh) login "$@" ;;
-    logs)
-        for host in ops h{1..9}; do
-            ! is_on "$host" || print_logs "$host"
-        done
-        ;;
+    logs) for host in "$STATE"/hosts/*; do print_logs "$host"; done ;;
     run)
         # shellcheck disable=SC2016
         exec ip netns exec "$NETWORK.ops" sh -c 'mount --bind "$0" /etc/hosts && exec "$@"' "$STATE/all/etc/hosts" "$@"

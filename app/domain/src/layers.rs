@@ -7,8 +7,9 @@ use std::{fs, path::Path};
 use quorate_model::Kind;
 
 /// Beginnings of the paths that may name a kind.
-const MAY_NAME_KINDS: [&str; 8] = [
+const MAY_NAME_KINDS: [&str; 9] = [
     "app/domain/src/text/backends.rs",
+    "server/deployments/",
     "server/drivers/",
     "server/inspection/src/lib.rs",
     "server/restore-test/",

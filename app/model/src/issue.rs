@@ -286,6 +286,12 @@ impl Issue {
         }
     }
 
+    /// Changes `next_steps`, and `hint` with them.
+    pub fn edit_next_steps(&mut self, edit: impl FnOnce(&mut Vec<NextStep>)) {
+        edit(&mut self.next_steps);
+        self.hint = Statement::new("", self.next_steps.clone()).hint();
+    }
+
     /// For an issue whose code and member do not determine its restriction.
     #[must_use]
     pub fn with_hazard(mut self, hazard: Option<Hazard>, members: Vec<MemberId>) -> Self {

@@ -109,7 +109,6 @@ pub struct Recovery {
     pub first_revision: Option<u64>,
     pub proof: RecoveryProof,
     pub observed: RecoveryObservations,
-    #[serde(default)]
     pub way_back: WayBack,
 }
 

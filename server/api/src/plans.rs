@@ -71,6 +71,10 @@ pub struct SubmitPlanRequest {
     /// from before it. `with` then names members that were down at that time, and are back.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub undo: Option<String>,
+    /// For a dry run of `recover`: the hosts or addresses that a later plan will add. The dry run fails
+    /// unless `join_allowed` allows them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refill: Option<Vec<String>>,
     /// The group, in a program with many groups. Without it, the plan is about its hosts.
     pub group: Option<String>,
     /// The membership that the caller saw. This or `digest` is required, except in a dry run.
@@ -100,6 +104,7 @@ impl SubmitPlanRequest {
             from: None,
             from_snapshot: None,
             undo: None,
+            refill: None,
             group: None,
             revision: None,
             digest: None,
@@ -167,6 +172,7 @@ impl TryFrom<SubmitPlanRequest> for PlanRequest {
 
     fn try_from(mut request: SubmitPlanRequest) -> Result<Self, MalformedRequest> {
         let goal = request.take_goal()?;
+        let is_recovery_preview = request.dry_run && matches!(goal, Goal::Recover { .. });
         refuse_unused(
             format_args!("The goal `{}`", request.goal),
             &[
@@ -180,6 +186,7 @@ impl TryFrom<SubmitPlanRequest> for PlanRequest {
                 ("from", request.from.is_some()),
                 ("from_snapshot", request.from_snapshot.is_some()),
                 ("undo", request.undo.is_some()),
+                ("refill", request.refill.is_some() && !is_recovery_preview),
             ],
         )?;
         Ok(Self {

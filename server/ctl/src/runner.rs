@@ -63,7 +63,7 @@ pub struct RunArgs {
 pub struct RecoveryRunArgs {
     /// Host that becomes a voter after the recovery; repeatable
     #[arg(long, value_name = "HOST", num_args = 1.., requires = "run")]
-    refill: Vec<String>,
+    pub refill: Vec<String>,
     #[command(flatten)]
     identity: IdentityArgs,
 }

@@ -71,7 +71,7 @@ pub(crate) fn script(task: &MachineTask, target: &Target<'_>, unit: &str) -> Scr
         MachineAction::Unseal { migrates } if target.is_inspected => {
             script.set("MIGRATES", migrates.to_string());
             script.is_check = false;
-            script.run(&["select_node", "prompt_for_key"]);
+            script.run(&["select_node", "prompt_for_keys"]);
             return Script::line(script.text());
         }
         MachineAction::Unseal { migrates } => {

@@ -102,15 +102,16 @@ impl Document {
 fn arguments(line: &str) -> Vec<String> {
     let mut found = Vec::new();
     let mut word: Option<String> = None;
-    let mut quoted = false;
+    let mut quote = None;
     for letter in line.chars() {
         match letter {
-            '"' => {
-                quoted = !quoted;
+            _ if quote == Some(letter) => quote = None,
+            '"' | '\'' if quote.is_none() => {
+                quote = Some(letter);
                 word.get_or_insert_default();
             }
-            '#' | '>' | '|' if !quoted && word.is_none() => break,
-            letter if letter.is_whitespace() && !quoted => found.extend(word.take()),
+            '#' | '>' | '|' if quote.is_none() && word.is_none() => break,
+            letter if letter.is_whitespace() && quote.is_none() => found.extend(word.take()),
             letter => word.get_or_insert_default().push(letter),
         }
     }

@@ -39,13 +39,14 @@ const QUICK_TARGETS: [&str; 7] = [
     "--exclude=quorate-test-console",
 ];
 /// What the default tier adds. Only `--full` and `--soak` build the other test programs.
-const DEFAULT_TARGETS: [&str; 6] = [
+const DEFAULT_TARGETS: [&str; 7] = [
     "--test=cluster",
     "--test=console",
     "--test=contract",
     "--test=database",
     "--test=real",
     "--test=receivers",
+    "--test=scripts",
 ];
 /// The tests that keep a core busy. They run before all others, because they would cause elections in real
 /// clusters.

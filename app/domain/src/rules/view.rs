@@ -7,8 +7,8 @@
 use quorate_model::{
     Action, ActionVerdict, Answer, Check, ClusterName, ClusterSummary, ClusterView, Hazard, Issue,
     IssueCode, Leader, LeaderStatus, Level, Member, MemberState, MemberView, NextStep, Note,
-    Observation, PictureMember, Quorum, ReasonCode, Registration, Statement, Timestamp, Unseal,
-    Verb, Verdict, capability,
+    Observation, PictureMember, Quorum, ReasonCode, Registration, Timestamp, Unseal, Verb, Verdict,
+    capability,
 };
 
 use crate::{
@@ -531,9 +531,7 @@ fn check_next_steps(view: &mut ClusterView) {
         .collect();
     for (issue, next_steps) in view.issues.iter_mut().zip(checked) {
         if issue.next_steps != next_steps {
-            let statement = Statement::new("", next_steps);
-            issue.hint = statement.hint();
-            issue.next_steps = statement.next_steps;
+            issue.edit_next_steps(|steps| *steps = next_steps);
         }
     }
 }

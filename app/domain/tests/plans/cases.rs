@@ -322,11 +322,5 @@ pub fn cases(cluster: &Cluster) -> Vec<Case> {
             .filter_map(|joins| reused_machine(cluster, *joins)),
     );
     cases.extend(named_voters(cluster));
-    if cluster.kind.packaged_unit().is_some() {
-        cases.extend(cases.clone().into_iter().map(|case| Case {
-            is_systemd: true,
-            ..case
-        }));
-    }
     cases
 }

@@ -25,37 +25,37 @@ mod search;
 mod year;
 
 macro_rules! check_backends {
-    ($($name:ident: $kind:ident $($quick:ident)?),*) => {$(
+    ($($name:ident: $kind:ident $hosts:ident $($quick:ident)?),*) => {$(
         mod $name {
             use quorate_model::Kind;
 
-            use crate::search::{Faults, check};
+            use crate::search::{Faults, Hosts, check};
 
             $(
                 #[test]
                 fn $quick() {
-                    check(Kind::$kind, Faults::One, |shape| shape.voters == 3 && shape.learners == 0);
+                    check(Kind::$kind, Hosts::$hosts, Faults::One, |shape| shape.voters == 3 && shape.learners == 0);
                 }
             )?
 
             mod full {
-                use super::{Faults, Kind, check};
+                use super::{Faults, Hosts, Kind, check};
 
                 #[test]
                 fn up_to_seven_members_without_faults() {
-                    check(Kind::$kind, Faults::None, |_| true);
+                    check(Kind::$kind, Hosts::$hosts, Faults::None, |_| true);
                 }
 
                 #[test]
                 fn up_to_three_members_with_any_fault() {
-                    check(Kind::$kind, Faults::One, |shape| shape.members() <= 3);
+                    check(Kind::$kind, Hosts::$hosts, Faults::One, |shape| shape.members() <= 3);
                 }
             }
 
             #[test]
             #[ignore = "soak"]
             fn soak_up_to_seven_members_with_any_fault() {
-                check(Kind::$kind, Faults::One, |_| true);
+                check(Kind::$kind, Hosts::$hosts, Faults::One, |_| true);
             }
         }
     )*};
@@ -63,10 +63,13 @@ macro_rules! check_backends {
 
 // The full tier checks three voters of every backend.
 check_backends!(
-    agent: Agent three_voters_with_any_fault,
-    etcd: Etcd three_voters_with_any_fault,
-    openbao: Openbao three_voters_with_any_fault,
-    openziti: Openziti,
-    raftadmin: Raftadmin,
-    vault: Vault
+    agent: Agent Custom three_voters_with_any_fault,
+    etcd: Etcd Custom,
+    etcd_under_systemd: Etcd Systemd three_voters_with_any_fault,
+    openbao: Openbao Custom,
+    openbao_under_systemd: Openbao Systemd three_voters_with_any_fault,
+    openziti: Openziti Custom,
+    raftadmin: Raftadmin Custom,
+    vault: Vault Custom,
+    vault_under_systemd: Vault Systemd
 );

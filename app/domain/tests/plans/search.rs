@@ -18,6 +18,12 @@ pub enum Faults {
     One,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Hosts {
+    Custom,
+    Systemd,
+}
+
 #[derive(Debug, Default)]
 pub struct Counts {
     clusters: u64,
@@ -35,13 +41,14 @@ pub struct Counts {
 }
 
 /// Checks all goals on the selected clusters of a backend.
-pub fn check(kind: Kind, faults: Faults, is_selected: fn(Shape) -> bool) {
+pub fn check(kind: Kind, hosts: Hosts, faults: Faults, is_selected: fn(Shape) -> bool) {
     let mut counts = Counts::default();
     // The smallest example of each violation.
     let mut violations = BTreeMap::new();
     for shape in shapes(kind).into_iter().filter(|shape| is_selected(*shape)) {
         counts.clusters += 1;
-        for case in cases(&shape.cluster(kind)) {
+        for mut case in cases(&shape.cluster(kind)) {
+            case.is_systemd = hosts == Hosts::Systemd;
             let result = match Run::start(&case) {
                 Ok(run) => explore(&case, run, faults, &mut counts),
                 Err(checks) if case.has_obvious_plan() => Err(format!(
@@ -55,12 +62,7 @@ pub fn check(kind: Kind, faults: Faults, is_selected: fn(Shape) -> bool) {
             };
             if let Err(violation) = result {
                 let headline = violation.lines().next().unwrap().to_owned();
-                let example = || {
-                    format!(
-                        "{violation}\n{shape:?}\n{:?}, systemd: {}",
-                        case.goal, case.is_systemd
-                    )
-                };
+                let example = || format!("{violation}\n{shape:?}\n{:?}", case.goal);
                 violations.entry(headline).or_insert_with(example);
             }
         }

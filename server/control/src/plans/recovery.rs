@@ -5,7 +5,7 @@ use std::{io, path::Path, time::Duration};
 
 use futures::{Stream, future::join_all};
 use quorate_audit_log::Draft;
-use quorate_domain::{recovery, recovery::RecoverySituation, text};
+use quorate_domain::{plan::full_entry, recovery, recovery::RecoverySituation, text};
 use quorate_model::{
     Check, ClusterView, Goal, Level, Maintenance, MaintenanceEnd, NodeProbe, Plan, PlanState,
     ReasonCode, RecoveryOptions, RecoveryStep, RestorableSnapshot, Task, Timestamp,
@@ -115,6 +115,29 @@ impl Plans {
         let view = self.monitor.view_for_change(&monitor).await;
         self.with_situation(&monitor, &view, recovery::options)
             .await
+    }
+
+    /// Checks now that these hosts or addresses may join after the recovery `preview`.
+    ///
+    /// # Errors
+    /// `AddressNotAllowed`.
+    pub fn check_refill(&self, preview: &Plan, entries: &[String]) -> Result<()> {
+        let monitor = self.monitor.clusters.get(&preview.cluster);
+        let (Some(monitor), Some(recovery)) = (monitor, &preview.recovery) else {
+            return Ok(());
+        };
+        let view = monitor.view(self.core.now());
+        for entry in entries {
+            let entry = full_entry(&view, &recovery.members, entry);
+            let address = entry.rsplit('=').next().unwrap_or_default();
+            let is_kept = recovery.members.iter().any(|member| {
+                member.address == address || member.api_address.as_deref() == Some(address)
+            });
+            if !is_kept {
+                monitor.may_join_at(address)?;
+            }
+        }
+        Ok(())
     }
 
     async fn with_situation<T>(

@@ -45,6 +45,12 @@ impl Snapshots {
         self.file_named(cluster, id).with_extension(STAGED)
     }
 
+    /// Not the name of an upload, which counts as decrypted.
+    fn stored_file(&self, cluster: &ClusterName, id: &str) -> PathBuf {
+        self.file_named(cluster, id)
+            .with_extension(format!("stored.{STAGED}"))
+    }
+
     pub(crate) fn has_upload(&self, cluster: &ClusterName, id: &str) -> bool {
         self.staged_file(cluster, id).is_file()
     }
@@ -53,7 +59,9 @@ impl Snapshots {
     pub(crate) fn remove_staged(&self, needed: &[(ClusterName, String)]) {
         let needed: Vec<PathBuf> = needed
             .iter()
-            .map(|(cluster, id)| self.staged_file(cluster, id))
+            .flat_map(|(cluster, id)| {
+                [self.staged_file(cluster, id), self.stored_file(cluster, id)]
+            })
             .collect();
         let files = std::fs::read_dir(self.core.data_dir.join(DIRECTORY));
         for file in files
@@ -155,10 +163,7 @@ impl Snapshots {
                 view.plan
                     .is_some_and(|plan| plan.is_recovery && plan.has_started)
             });
-        // Not the name of an upload, which counts as decrypted.
-        let staged = self
-            .file_named(&snapshot.cluster, &snapshot.id)
-            .with_extension(format!("stored.{STAGED}"));
+        let staged = self.stored_file(&snapshot.cluster, &snapshot.id);
         let mut result = Ok(None);
         for copy in &snapshot.copies {
             if !is_recovering || !self.may_hand_out(snapshot) || copy.state != CopyState::Stored {

@@ -44,6 +44,7 @@ const READ_ONLY: &[&str] = &[
     "policies.list",
     "policies.get",
     "plans.recovery_options",
+    "plans.check_refill",
     "audit_log.size",
     "audit_log.status",
     "audit_log.checkpoint",

@@ -88,7 +88,11 @@ impl RecoveryArgs {
             with: Some(self.with),
             ..SubmitPlanRequest::new(GoalName::Recover)
         };
-        let preview = preview(client, cluster.clone(), &goal, args).await?;
+        let with_refill = SubmitPlanRequest {
+            refill: Some(run.recovery.refill.clone()).filter(|hosts| !hosts.is_empty()),
+            ..goal.clone()
+        };
+        let preview = preview(client, cluster.clone(), &with_refill, args).await?;
         let outline = Outline::of_plan(&preview, step_text);
         args.print_preview(&preview, &outline, |plan| {
             if run.run {

@@ -276,9 +276,7 @@ impl HostTurn<'_> {
             if let Some((cluster, found)) = &member.service
                 && quorate_inspection::verify(cluster.kind, found, &task).is_ok()
             {
-                while unseal::unseal(self.ssh, &target_of(cluster, Some(found)), &task).await {
-                    tokio::time::sleep(RETRY_AFTER).await;
-                }
+                unseal::prompt(self.ssh, &target_of(cluster, Some(found)), &task).await;
             }
             waiter.report(&unseal::request(&task));
             std::future::pending::<()>().await;

@@ -30,7 +30,7 @@ use super::{
 };
 use crate::{error::CtlError, output, wait::Waiter};
 
-/// After a refusal, a lost connection, or an unseal key.
+/// After a refusal or a lost connection.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 const RECONNECTS_WITHIN: Duration = Duration::from_secs(30);
 /// How long a step may last before the runner looks at the service.
@@ -365,7 +365,9 @@ impl Job {
             ),
             _ => None,
         };
-        let mut claimed = turn.claim(waiter, boot_id.as_ref()).await?;
+        // A power cut during `--before` must not count as the reboot after it.
+        let early_boot_id = boot_id.as_ref().filter(|_| self.args.before.is_none());
+        let mut claimed = turn.claim(waiter, early_boot_id).await?;
         let maintenance = claimed
             .as_ref()
             .and_then(|plan| plan.current()?.1.maintenance.clone());
@@ -504,13 +506,8 @@ impl Job {
         waiter.hide_spinner();
         let found = self.verified(ssh, turn.index, &task).await?;
         let target = self.target(found.as_ref());
-        let prompts = async {
-            while unseal::unseal(ssh, &target, &task).await {
-                tokio::time::sleep(RETRY_AFTER).await;
-            }
-        };
         let has_gone_on = tokio::select! {
-            () = prompts => false,
+            () = unseal::prompt(ssh, &target, &task) => false,
             has_gone_on = end_of_wait(waiter.client(), plan) => has_gone_on,
         };
         let result = if has_gone_on {

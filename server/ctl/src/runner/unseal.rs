@@ -1,6 +1,9 @@
 //! A sealed member. Its keys go from the terminal through ssh to its own prompt, and never through Quorate.
 
-use std::io::{self, IsTerminal as _};
+use std::{
+    io::{self, IsTerminal as _},
+    time::Duration,
+};
 
 use quorate_deployments::{Target, script};
 use quorate_model::MachineTask;
@@ -9,25 +12,39 @@ use rustix::termios::{OptionalActions, Termios, tcgetattr, tcsetattr};
 use super::ssh::Ssh;
 use crate::output;
 
-/// Opens the member's prompt for one key. Returns false if it cannot, as without a terminal. Drop the future
-/// to close the prompt, when somebody else was faster.
-pub async fn unseal(ssh: &Ssh, target: &Target<'_>, task: &MachineTask) -> bool {
+const RETRY_AFTER: Duration = Duration::from_secs(2);
+/// Time for Quorate to see a member that has all its keys.
+const NOTICED_WITHIN: Duration = Duration::from_secs(20);
+
+/// Opens the member's prompt again and again. Returns only if it cannot, as without a terminal. Drop the future
+/// when the member is unsealed: that closes the prompt, if somebody else was faster.
+pub async fn prompt(ssh: &Ssh, target: &Target<'_>, task: &MachineTask) {
     let script = script(task, target);
     if !io::stdin().is_terminal() || script.has_placeholder() {
-        return false;
+        return;
     }
     let member = &task.member;
     let address = member.api_address.as_deref().unwrap_or("its own address");
-    output::print_error(format!(
-        "quorate: {} on {} is sealed. Enter an unseal key for {address}.",
-        member.name, member.host
-    ));
-    let mut saved = SavedTerminal(tcgetattr(io::stdin()).ok());
-    if let Err(error) = ssh.run_on_terminal(&member.host, script.body()).await {
-        output::print_error(format!("quorate: {}: {error}", member.host));
+    loop {
+        output::print_error(format!(
+            "quorate: {} on {} is sealed. Enter an unseal key for {address}.",
+            member.name, member.host
+        ));
+        let mut saved = SavedTerminal(tcgetattr(io::stdin()).ok());
+        let result = ssh.run_on_terminal(&member.host, script.body()).await;
+        saved.0 = None;
+        if let Err(error) = &result {
+            output::print_error(format!("quorate: {}: {error}", member.host));
+        }
+        // Only the script for an inspected service asks for all keys.
+        let has_all_keys = result.is_ok() && target.is_inspected;
+        tokio::time::sleep(if has_all_keys {
+            NOTICED_WITHIN
+        } else {
+            RETRY_AFTER
+        })
+        .await;
     }
-    saved.0 = None;
-    true
 }
 
 /// What to print while somebody else must unseal the member.

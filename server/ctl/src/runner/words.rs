@@ -1,9 +1,12 @@
 //! What the runner shows before it reaches any host. No sentence of the server is part of it.
 
 use quorate_deployments::quoted;
-use quorate_model::{Deployment, MachineAction as Action, MachineTask, TaskPeer};
+use quorate_model::{Deployment, MachineAction as Action, MachineTask, TaskMember, TaskPeer};
 
-use super::{Job, admission::StepWork};
+use super::{
+    Job,
+    admission::{StepWork, names_host},
+};
 use crate::output;
 
 impl Job {
@@ -48,39 +51,42 @@ impl Job {
     }
 }
 
-/// `h2: restart etcd-2`. The name comes last, because a member can choose it.
+/// `h2: restart the member (etcd-2)`. The name comes last, because a member can choose it.
 pub fn describe(task: &MachineTask) -> String {
     let source = match task.action.snapshot() {
         Some(snapshot) => format!("snapshot {}", snapshot.id),
         None => "its own data".to_owned(),
     };
     let what = match &task.action {
-        _ if task.is_check => "check the machine of".to_owned(),
-        Action::KeepOff => "stop and keep off".to_owned(),
-        Action::Retire => "move the data aside, and keep off".to_owned(),
-        Action::Start => "enable and start".to_owned(),
-        Action::Restart => "restart".to_owned(),
-        Action::Reboot => "reboot the machine of".to_owned(),
+        _ if task.is_check => "check the machine".to_owned(),
+        Action::KeepOff => "stop the member, and keep it off".to_owned(),
+        Action::Retire => "keep the member off, and move its data aside".to_owned(),
+        Action::Start => "enable and start the member".to_owned(),
+        Action::Restart => "restart the member".to_owned(),
+        Action::Reboot => "reboot the machine".to_owned(),
         Action::Join { peers, .. } => format!(
-            "move old data aside, and start{} the new member",
+            "move old data aside, and start a new member{}",
             with_peers(peers)
         ),
-        Action::RequestJoin { leader } => format!("ask {leader} to accept"),
-        Action::Unseal { .. } => "unseal".to_owned(),
-        Action::Reach => "test the Raft address of".to_owned(),
+        Action::RequestJoin { leader } => format!("ask {leader} to accept the member"),
+        Action::Unseal { .. } => "unseal the member".to_owned(),
+        Action::Reach => "test the Raft address".to_owned(),
         Action::Empty => "move the data aside, and start without data".to_owned(),
         Action::Rebuild { peers, .. } => format!(
-            "move the data aside, and rebuild from {source}{}",
+            "move the data aside, and rebuild the member from {source}{}",
             with_peers(peers)
         ),
         Action::WritePeers { .. } => "copy the data, and start as the only voter".to_owned(),
-        Action::Load { .. } => format!("load {source} into"),
+        Action::Load { .. } => format!("load {source}"),
         Action::RunRecovery { .. } => format!("copy the data, and recover from {source}"),
-        Action::SwitchBack { to_before } => {
-            format!("bring back the data from before {to_before} for")
-        }
+        Action::SwitchBack { to_before } => format!("bring back the data from before {to_before}"),
     };
-    format!("{}: {what} {}", task.member.host, task.member.name)
+    let TaskMember { host, name, .. } = &task.member;
+    if names_host(name, host) {
+        format!("{host}: {what}")
+    } else {
+        format!("{host}: {what} ({name})")
+    }
 }
 
 fn with_peers(peers: &[TaskPeer]) -> String {
@@ -88,7 +94,7 @@ fn with_peers(peers: &[TaskPeer]) -> String {
     if addresses.is_empty() {
         String::new()
     } else {
-        format!(" (peers: {})", addresses.join(" "))
+        format!(", with the peers {}", addresses.join(" "))
     }
 }
 

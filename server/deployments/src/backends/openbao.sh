@@ -88,7 +88,11 @@ join_leader() {
   say "The node has reached the cluster, and joins when it is unsealed."
 }
 
-prompt_for_key() {
+# After its last key, a node that joins stays sealed for some seconds.
+prompt_for_keys() {
   trap - HUP
-  status_has '"sealed": false' || as_owner "$PROGRAM" operator unseal -migrate="$MIGRATES"
+  until status_has '"sealed": false'; do
+    as_owner "$PROGRAM" operator unseal -migrate="$MIGRATES"
+    ! status_has '"progress": 0' || return 0
+  done
 }

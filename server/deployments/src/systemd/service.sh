@@ -57,7 +57,12 @@ keep_member_off() {
     "# Quorate keeps this member off. A plan that starts it removes this file." "[Unit]" "AssertPathExists=!$KEEP_OFF"
   systemctl -q disable "$UNIT" 2>/dev/null
   sync -f "$KEEP_OFF"
-  systemctl stop "$UNIT"
+  # etcd can hang on its connection to a dead peer, and systemd would wait for 90 s. Raft survives a crash.
+  if ! timeout 20 systemctl stop "$UNIT"; then
+    say "$UNIT has not stopped within 20 s. Killing it."
+    systemctl kill --signal=KILL "$UNIT" || true
+    systemctl stop "$UNIT"
+  fi
   [ "$(unit_property MainPID)" = 0 ] || fail_with_log "$UNIT does not stop."
 }
 

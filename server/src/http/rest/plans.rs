@@ -17,15 +17,20 @@ pub(super) async fn submit(mut call: RestCall<SubmitPlan>) -> RestResult<SubmitP
     let key = call.idempotency_key()?;
     let body = call.body().await?;
     let is_dry_run = body.dry_run;
+    let refill = body.refill.clone().unwrap_or_default();
     let request = PlanRequest::try_from(body)?;
     if is_dry_run {
-        let preview = call.console.control.plans.preview(
-            &call.operator,
-            &call.path.name,
-            request.group.as_deref(),
-            &request.goal,
-        );
-        return Ok(dry_run(preview.await?));
+        let plans = &call.console.control.plans;
+        let preview = plans
+            .preview(
+                &call.operator,
+                &call.path.name,
+                request.group.as_deref(),
+                &request.goal,
+            )
+            .await?;
+        plans.check_refill(&preview, &refill)?;
+        return Ok(dry_run(preview));
     }
     let submit = async move {
         let plans = &call.console.control.plans;

@@ -17,6 +17,9 @@ use tempfile::NamedTempFile;
 /// The members of a new lab.
 pub const FIRST_HOSTS: [&str; 3] = ["h1", "h2", "h3"];
 
+/// A host is silent for longer during its reboot, so clients pause for longer if that costs the quorum.
+pub const OUTAGE: Duration = Duration::from_secs(7);
+
 const COMMAND_LIMIT: wait::Limit = wait::seconds(600);
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -108,11 +111,6 @@ impl Lab {
 
     fn client(&self, arguments: &str) -> Running<'_> {
         self.spawn("ops", &format!("lab-client {arguments}"))
-    }
-
-    /// Waits for the members on these hosts, and unseals them.
-    pub fn unseal(&self, hosts: &[&str]) {
-        self.control("unseal", hosts);
     }
 
     /// A person who unseals each sealed member within seconds, until the result is dropped.

@@ -1,11 +1,11 @@
 //! A lab with two clusters, clients that write, and a person who unseals; and the checks after each job.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use quorate_test_base::wait;
 use serde_json::Value;
 
-use super::lab::{Lab, Running, Writer};
+use super::lab::{Lab, OUTAGE, Running, Writer};
 
 pub struct Site<'a> {
     pub lab: &'a Lab,
@@ -50,11 +50,15 @@ impl<'a> Site<'a> {
         self.writers = self.clusters.map(|name| self.lab.start_writer(name)).into();
     }
 
-    /// All that they have written must stay.
-    pub fn stop_writers(&mut self) {
+    /// All that they have written must stay. Returns the longest pause of each.
+    pub fn stop_writers(&mut self) -> Vec<Duration> {
+        let mut gaps = Vec::new();
         for (keys, writer) in self.keys.iter_mut().zip(self.writers.drain(..)) {
-            keys.extend(writer.stop().keys);
+            let written = writer.stop();
+            keys.extend(written.keys);
+            gaps.push(written.longest_gap);
         }
+        gaps
     }
 
     /// Runs a job that loses recent writes by design, while clients go on writing.
@@ -92,7 +96,7 @@ impl<'a> Site<'a> {
                 view["verdict"],
                 view["issues"]
             );
-            std::thread::sleep(std::time::Duration::from_secs(1));
+            std::thread::sleep(Duration::from_secs(1));
         }
     }
 
@@ -110,11 +114,11 @@ impl<'a> Site<'a> {
         }
     }
 
-    /// Runs a job that must succeed, and prints its time.
+    /// Runs a job that must succeed, and prints its output and its time.
     pub fn run(&self, arguments: &str) -> String {
         let start = Instant::now();
         let output = self.lab.run("ops", &one_command(arguments)).success();
-        eprintln!("{:.0?}: {arguments}", start.elapsed());
+        eprintln!("{output}{:.0?}: {arguments}", start.elapsed());
         output
     }
 
@@ -150,7 +154,11 @@ impl<'a> Site<'a> {
     /// Reboots all hosts. Both clusters must return on exactly these, with all data.
     pub fn assert_lasts(&mut self, hosts: &[&str]) {
         self.lab.reboot_all();
-        self.stop_writers();
+        let gaps = self.stop_writers();
+        assert!(
+            gaps.iter().all(|gap| *gap > OUTAGE),
+            "the clients missed the outage: {gaps:?}"
+        );
         for (cluster, keys) in self.clusters.iter().zip(&self.keys) {
             self.lab.assert_healthy(cluster, hosts, keys);
         }

@@ -30,11 +30,8 @@ pub(super) fn lineage_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>)
         found.push(split.with_hazard(Some(Hazard::OldVoter), Vec::new()));
     } else if let Some(mut other) = other_history(status) {
         for node in running_former_voters(status, Some(true)) {
-            other.next_steps.push(retired::keep_off(
-                status,
-                node,
-                text::stop_former_side(&node.name),
-            ));
+            let stop = retired::keep_off(status, node, text::stop_former_side(&node.name));
+            other.edit_next_steps(|steps| steps.push(stop));
         }
         // Their advice would connect the sides, or restart members of the wrong one.
         // Only the recovered side is known to be safe to repair.

@@ -68,8 +68,9 @@ fn defer_to_policy(status: &ClusterStatus<'_>, issue: &mut Issue) {
         .position(is_change)
         .filter(|_| is_lost_voter)
     {
-        issue.next_steps.splice(first.., [text::policy_has_plan()]);
-        issue.hint = Statement::new("", issue.next_steps.clone()).hint();
+        issue.edit_next_steps(|steps| {
+            steps.splice(first.., [text::policy_has_plan()]);
+        });
     }
 }
 

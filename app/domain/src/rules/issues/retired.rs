@@ -137,6 +137,6 @@ pub(super) fn explain_second_cluster(
         .iter_mut()
         .find(|issue| issue.code == IssueCode::TwoClusters)
     {
-        issue.next_steps = steps;
+        issue.edit_next_steps(|own| *own = steps);
     }
 }

@@ -36,6 +36,7 @@ pub use comparison::has_other_members;
 use draft::Draft;
 pub use evidence::{StepChange, StepEvidence};
 pub use executor::{Next, Work, contradiction, next, within_time};
+pub use machines::full_entry;
 pub use progress::{advance, end, resume, stop_outcome, summary};
 pub use task_digest::task_digest;
 use task_digest::with_digest;

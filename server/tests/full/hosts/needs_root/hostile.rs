@@ -108,8 +108,12 @@ fn foreign_folder_and_foreign_unit_are_refused() {
     lab.run("ops", &format!("{configure} && sudo quorate reload"))
         .success();
     site.await_view("bao", |view| view["verdict"] == "ok");
-    assert_refused(&lab, "restart bao", "ssh");
-    assert_refused(&lab, "replace bao h3 --with h3.lab.test", "ssh");
+    assert_refused(&lab, "restart bao", "does not start a server of bao");
+    assert_refused(
+        &lab,
+        "replace bao h3 --with h3.lab.test",
+        "does not start a server of bao",
+    );
 
     assert_eq!(processes(), running);
     assert_eq!(FIRST_HOSTS.map(|host| state_of(&lab, host)), before);

@@ -19,6 +19,9 @@ fn replaces_a_dead_host_and_a_member_on_its_own_machine() {
     let output = site.run(&format!("{replace} --gone h2.lab.test"));
     assert!(output.contains("configuration management"), "{output}");
     site.assert_lasts(&["h1", "h3", "h4"]);
+    // The tests of reboots rely on this receiver.
+    let names_host = |body: &serde_json::Value| body.to_string().contains("h2");
+    assert!(lab.notifications().iter().any(names_host));
     let audit = lab.ctl("audit --cluster etcd --actor admin").success();
     assert!(
         audit

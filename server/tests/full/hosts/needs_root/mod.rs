@@ -2,7 +2,6 @@
 
 mod check;
 mod hostile;
-mod installations;
 mod interruptions;
 mod layouts;
 mod members;

@@ -1,15 +1,13 @@
 //! Patches and reboots all hosts while clients write. The package restarts etcd, and each shutdown is slow.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use quorate_test_base::wait;
 use serde_json::Value;
 
-use crate::hosts::lab::{FIRST_HOSTS, Lab};
+use crate::hosts::lab::{FIRST_HOSTS, Lab, OUTAGE};
 
 const PATCH: &str = "dpkg -i /opt/lab/etcd-server.deb && echo patched >>/var/log/patches";
-/// A host is silent for longer during its reboot, so a lost quorum would show.
-const LONGEST_GAP: Duration = Duration::from_secs(7);
 
 fn start_lab() -> Lab {
     let lab = Lab::start(&["etcd-debian", "openbao-shamir"]);
@@ -58,7 +56,7 @@ fn assert_patches_unnoticed(lab: &Lab, job: impl FnOnce()) {
             "{cluster}: writes paused for at most {:.1?}",
             written.longest_gap
         );
-        assert!(written.longest_gap < LONGEST_GAP, "{cluster}");
+        assert!(written.longest_gap < OUTAGE, "{cluster}");
         lab.assert_healthy(cluster, &FIRST_HOSTS, &written.keys);
     }
     assert_eq!(lab.notifications(), notifications);

@@ -13,6 +13,9 @@ fn returns_to_three_voters_after_losing_two_hosts() {
     lab.new_host("h5");
     site.losing_writes(|site| {
         site.lose(&["h2", "h3"]);
+        let refused = lab.run("ops", &one_command("recover etcd --refill h4.other.test"));
+        assert!(refused.stdout.contains("join_allowed"), "{refused:?}");
+        assert_eq!(site.json("plans")["items"].as_array().unwrap().len(), 0);
         site.run_for_each(
             "recover CLUSTER --gone h2.lab.test h3.lab.test --refill h4.lab.test h5.lab.test",
         );
@@ -71,8 +74,8 @@ fn failed_restore_has_a_cause_and_a_way_back() {
             "Free some space",
         ),
         (
-            "chown root /var/lib/etcd-log",
-            "chown etcd /var/lib/etcd-log",
+            "chmod u-w /var/lib/etcd-log",
+            "chmod u+w /var/lib/etcd-log",
             "wal-dir",
         ),
     ] {

@@ -510,8 +510,8 @@ impl Executor<'_> {
             Some(_) if is_systemd && !self.has_held(JOINS_WITHIN_MS) => {
                 Some(Next::Wait(WaitReason::Settling))
             }
-            // The script empties a node once for each plan, so a third run cannot help.
-            Some(_) if is_systemd && start.attempt > 0 => None,
+            // The script empties a node once for each plan, so another run cannot help.
+            Some(_) if is_systemd && (start.claimed || start.attempt > 0) => None,
             Some(_) => (self.step.attempt < MAX_ATTEMPTS).then_some(Next::Reopen(at)),
         }
     }

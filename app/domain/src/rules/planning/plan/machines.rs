@@ -147,9 +147,10 @@ pub(super) fn full_address(
     Some(on_host(&pattern, host))
 }
 
-/// [`full_address`] for `[NAME=]HOST` in a recovery, where only `former` may still have the members. What it
+/// Completes the address in `[NAME=]HOST` for a recovery, where only `former` may still have the members. What it
 /// cannot complete stays as it is.
-pub(super) fn full_entry(view: &ClusterView, former: &[Member], entry: &str) -> String {
+#[must_use]
+pub fn full_entry(view: &ClusterView, former: &[Member], entry: &str) -> String {
     let typed = entry.split_once('=').map_or(entry, |(_, typed)| typed);
     let host = typed.trim_matches(['[', ']']);
     let address_of = |member: &Member| {

@@ -11,8 +11,6 @@ use quorate_model::{
 use super::{StepEvidence, Subject, comparison::Comparison, has_other_members};
 use crate::text;
 
-const UUID_LENGTH: usize = 36;
-
 pub(super) fn way_out(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     let view = evidence.view;
     let Some((at, current)) = plan.current() else {
@@ -262,7 +260,7 @@ fn reusable(retired: &Member, plan: &Plan, evidence: &StepEvidence<'_>) -> Optio
         &retired.address
     };
     // An ID that the node has generated is lost with its data.
-    if retired.id.as_str().len() == UUID_LENGTH {
+    if retired.id.is_generated(&retired.name) {
         return Some(address.clone());
     }
     Some(format!("{}={address}", retired.name))

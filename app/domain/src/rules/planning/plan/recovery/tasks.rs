@@ -25,7 +25,9 @@ pub(super) fn task_of(
     };
     let member = TaskMember {
         is_new: facts.has_new_machines && step != Step::Retire,
-        has_open_raft_port: facts.listening.contains(&member.address.as_str()),
+        // Only until the plan stops it: a sealed node does not listen.
+        has_open_raft_port: step == Step::Check
+            && facts.listening.contains(&member.address.as_str()),
         ..member_of(member)
     };
     Some(MachineTask {
