@@ -199,9 +199,10 @@ power() {
         status=0
         (
             echo $BASHPID >"$CGROUP/$1/system/cgroup.procs"
+            # With a passive console, systemd would block on its messages during a long shutdown.
             exec unshare --mount sh -c 'umount -l /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup && exec "$@"' - \
                 systemd-nspawn --quiet --boot --directory "$host/root" --machine "$1" --register=no --keep-unit \
-                --console=passive --resolv-conf=off --timezone=off --link-journal=no \
+                --console=read-only --resolv-conf=off --timezone=off --link-journal=no \
                 --network-namespace-path="/run/netns/$NETWORK.$1"
         ) || status=$?
         # Otherwise the kernel would refuse connections, and the host would not be silent.

@@ -81,13 +81,16 @@ pub fn build_for_lab(workspace: &Workspace) -> anyhow::Result<()> {
     let program = workspace.target().join("debug/quorate");
     let folder = workspace.target().join("lab");
     let package = folder.join("quorate.deb");
+    fs::create_dir_all(&folder)?;
+    // Several tests start at once.
+    let lock = fs::File::open(&folder)?;
+    lock.lock()?;
     let mut changed = Command::new("find");
     changed.args([&program, &workspace.path("packaging")]);
     if package.exists() && step::read(changed.arg("-cnewer").arg(&package))?.is_empty() {
         return Ok(());
     }
     let contents = Contents::read(workspace, program)?;
-    fs::create_dir_all(&folder)?;
     // Another lab may be reading the former package.
     let part = folder.join("quorate.part");
     fs::write(

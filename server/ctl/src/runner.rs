@@ -24,7 +24,7 @@ use quorate_api::{
     endpoints::GetDeployment,
 };
 use quorate_deployments::quoted;
-use quorate_model::{Goal, PlanRequest};
+use quorate_model::{Goal, PeerAddress, PlanRequest, RecoveryMethod};
 use tokio::signal::unix::{SignalKind, signal};
 
 use self::{admission::Admitted, refill::Refill, ssh::Ssh, steps::RunState};
@@ -57,6 +57,27 @@ pub struct RunArgs {
     pub before: Option<String>,
     #[arg(skip)]
     pub recovery: RecoveryRunArgs,
+}
+
+impl RunArgs {
+    /// The machines for the snapshot, if `preview` would rebuild the cluster on one that is gone: its other
+    /// ones, or else the first of `--refill`.
+    pub fn machines_without_gone(&self, preview: &PlanResponse) -> Option<Vec<String>> {
+        let recovery = preview.recovery.as_ref()?;
+        let addresses = recovery.members.iter().filter_map(|member| {
+            let raft = Some(member.address.clone()).filter(|address| !address.is_empty());
+            raft.or_else(|| member.api_address.clone())
+        });
+        let (gone, mut kept): (Vec<String>, Vec<String>) = addresses.partition(|address| {
+            self.gone
+                .iter()
+                .any(|typed| admission::names_host(typed, PeerAddress::host_of(address)))
+        });
+        if kept.is_empty() {
+            kept.push(self.recovery.refill.first()?.clone());
+        }
+        (recovery.method == RecoveryMethod::Rebuild && !gone.is_empty()).then_some(kept)
+    }
 }
 
 #[derive(Clone, Debug, Default, Args)]

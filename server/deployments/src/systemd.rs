@@ -139,6 +139,8 @@ fn begin(
         installation.log_dir.as_deref().unwrap_or_default(),
     );
     script.set("REMEDY", if target.is_inspected { "" } else { REMEDY });
+    // The runner prints the log itself.
+    script.set("SHOWS_LOG", (!target.is_inspected).to_string());
     script.check(&["check_service"]);
     script
 }

@@ -66,7 +66,21 @@ pub const PARTS: &[Part] = &[
     },
     Part {
         name: "hosts",
-        suites: &[Suite::Rust("binary(=full) & test(/^hosts::/)")],
+        suites: &[Suite::Rust(
+            "binary(=full) & test(/^hosts::/) - test(/::(hostile|interruptions|layouts|recovery)::/)",
+        )],
+    },
+    Part {
+        name: "hosts-recovery",
+        suites: &[Suite::Rust(
+            "binary(=full) & test(/^hosts::needs_root::(hostile|layouts|recovery)::/)",
+        )],
+    },
+    Part {
+        name: "hosts-interrupted",
+        suites: &[Suite::Rust(
+            "binary(=full) & test(/^hosts::needs_root::interruptions::/)",
+        )],
     },
     Part {
         name: "postgresql",

@@ -109,14 +109,14 @@ pub fn print(workspace: &Workspace) -> anyhow::Result<ExitCode> {
     let mut skipped = 0;
     writeln!(
         out,
-        "part        result  passed failed skipped minutes  commit"
+        "part              result  passed failed skipped minutes  commit"
     )?;
     for part in PARTS {
         let result = PartResult::load(workspace, part);
         let columns = result
             .as_ref()
             .map_or("not run".into(), PartResult::columns);
-        writeln!(out, "{:<11} {columns}", part.name)?;
+        writeln!(out, "{:<17} {columns}", part.name)?;
         for test in result.iter().flat_map(|result| &result.failed) {
             writeln!(out, "  failed: {test}")?;
         }

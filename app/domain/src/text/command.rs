@@ -64,6 +64,11 @@ pub(crate) fn with_placeholder(words: &[&str]) -> String {
     format!("quorate ctl {}{NO_REASON_YET}", quoted.join(" "))
 }
 
+/// The command of a plan, for the runner.
+pub(crate) fn with_run(command: &str) -> String {
+    command.replace(NO_REASON_YET, &format!(" --run{NO_REASON_YET}"))
+}
+
 /// A preview's command with the reason and the ticket from the form. Empty fields leave the command
 /// unchanged.
 #[must_use]

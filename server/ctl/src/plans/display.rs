@@ -2,7 +2,9 @@
 //! as a runbook.
 
 use quorate_api::{PlanResponse, PlanStepResponse};
-use quorate_model::{PlanState, RecoveryOptions, RecoverySource, SourceKind, Task};
+use quorate_model::{
+    PlanState, PlanStepState, RecoveryOptions, RecoverySource, RecoveryStep, SourceKind, Task,
+};
 
 use crate::{
     output::{self, TerminalLine, cell},
@@ -31,6 +33,18 @@ pub fn step_text(step: &PlanStepResponse) -> String {
         Some(group) => format!("{} ({group})", step.text),
         None => step.text.clone(),
     }
+}
+
+/// A recovery goes on if a member cannot save its data first. Only a saved snapshot clears the detail.
+pub fn is_skipped_snapshot(step: &PlanStepResponse) -> bool {
+    matches!(
+        step.task.known(),
+        Some(Task::Recover {
+            step: RecoveryStep::Save,
+            ..
+        })
+    ) && step.state == PlanStepState::Done
+        && !step.detail.is_empty()
 }
 
 /// `step 2 of 5: …`, for the position 1.
@@ -71,7 +85,11 @@ fn print_how_to_start(plan: &PlanResponse) {
 /// Prints the outline of a plan, with the state of each step.
 pub fn print_steps(plan: &PlanResponse) {
     Outline::of_plan(plan, |step| {
-        format!("[{}] {}", cell(&step.state), step_text(step))
+        if is_skipped_snapshot(step) {
+            format!("[skipped] {}", step_text(step))
+        } else {
+            format!("[{}] {}", cell(&step.state), step_text(step))
+        }
     })
     .print();
 }

@@ -20,7 +20,10 @@ use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    display::{confirm_command, print_manual_step, print_state_after, print_step_heading},
+    display::{
+        confirm_command, is_skipped_snapshot, print_manual_step, print_state_after,
+        print_step_heading,
+    },
     unknown,
 };
 use crate::{
@@ -295,6 +298,10 @@ impl Printed {
         while let Some(step) = plan.steps.get(self.steps)
             && step.state != PlanStepState::Pending
         {
+            let previous = plan.steps.iter().take(self.steps).next_back();
+            if let Some(skipped) = previous.filter(|step| is_skipped_snapshot(step)) {
+                output::print(format!("  warning: {}", skipped.detail));
+            }
             print_step_heading(plan, self.steps, step);
             self.steps += 1;
         }

@@ -15,7 +15,6 @@ use tokio_util::io::ReaderStream;
 
 use super::{
     display::{print_recovery_options, print_recovery_outline, print_runbook, step_text},
-    preview,
     progress::Attendant,
     submit, unknown,
 };
@@ -81,18 +80,26 @@ impl RecoveryArgs {
             };
             print_recovery_options(&client.get_with(&endpoint, &query).await?.value);
         }
-        let goal = SubmitPlanRequest {
+        let typed = SubmitPlanRequest {
             from: self.from,
             from_snapshot: self.from_snapshot,
             undo: self.undo,
             with: Some(self.with),
             ..SubmitPlanRequest::new(GoalName::Recover)
         };
-        let with_refill = SubmitPlanRequest {
+        let mut goal = SubmitPlanRequest {
             refill: Some(run.recovery.refill.clone()).filter(|hosts| !hosts.is_empty()),
-            ..goal.clone()
+            ..typed.clone()
         };
-        let preview = preview(client, cluster.clone(), &with_refill, args).await?;
+        let mut preview = super::preview(client, cluster.clone(), &goal, args).await?;
+        if goal.with.as_ref().is_none_or(Vec::is_empty)
+            && let Some(machines) = run.machines_without_gone(&preview)
+        {
+            goal.with = Some(machines);
+            preview = super::preview(client, cluster.clone(), &goal, args).await?;
+        }
+        // Only a preview takes it.
+        goal.refill = None;
         let outline = Outline::of_plan(&preview, step_text);
         args.print_preview(&preview, &outline, |plan| {
             if run.run {
@@ -105,7 +112,7 @@ impl RecoveryArgs {
         let ssh = Ssh::from_environment();
         let mut job = None;
         if run.run && (args.dry_run || !outline.is_refused()) {
-            let admitted = Job::admit(client, &cluster, &goal, &preview, run).await?;
+            let admitted = Job::admit(client, &cluster, &typed, &preview, run).await?;
             job.insert(admitted).check(&ssh, &args.into()).await?;
         }
         // The preview for a healthy cluster contains a refusal, and is its runbook.

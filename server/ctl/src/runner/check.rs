@@ -99,6 +99,13 @@ impl Job {
                     self.declare_gone(host, &error)?;
                     continue;
                 }
+                Err(HostError::Ssh(_, error @ SshError::Unreachable(_)))
+                    if self.admitted.snapshot.is_some() =>
+                {
+                    return Err(refused(format!(
+                        "{host}: {error}. If it is lost, plan the recovery with --gone {host}, and name its successor in --refill"
+                    )));
+                }
                 other => other?,
             };
             print_installation(found.as_ref());

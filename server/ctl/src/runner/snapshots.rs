@@ -16,16 +16,23 @@ use super::{Job, admission::StepWork, check::HostError, failed, ssh::Ssh};
 use crate::{error::CtlError, output, snapshots::content};
 
 impl Job {
-    /// Asks for the key at the start. Whether it fits shows at the transfer, which comes before any stop.
+    /// Tries the key at the start. The server reads a storage only during the plan, so a key for a snapshot
+    /// from there is tried at the transfer, which comes before any stop.
     pub(super) async fn check_snapshot(&self, client: &ApiClient) -> Result<(), CtlError> {
         let is_needed = self.admitted.steps.iter().any(|step| {
             step.is_remaining
                 && (step.work == StepWork::Upload || step.task().is_some_and(needs_snapshot))
         });
-        if let Some(id) = self.admitted.snapshot.clone().filter(|_| is_needed)
-            && client.get(&GetSnapshot { id }).await?.encrypted.is_some()
-        {
-            self.args.recovery.identity.read()?;
+        let Some(id) = self.admitted.snapshot.as_ref().filter(|_| is_needed) else {
+            return Ok(());
+        };
+        let identity = &self.args.recovery.identity;
+        let listed = client.get(&GetSnapshot { id: id.clone() }).await?;
+        if listed.encrypted.is_some() && listed.here {
+            let snapshot = content::describe(client, id).await?;
+            drop(content::open(client, &snapshot, identity).await?);
+        } else if listed.encrypted.is_some() {
+            identity.read()?;
         }
         Ok(())
     }

@@ -92,7 +92,15 @@ impl<'a> Turn<'a> {
                 &body,
             )
             .await;
-        unless_conflict(waiter, claimed).await
+        match claimed {
+            // Without a grant to check, the plan has only gone on.
+            Err(CtlError::Problem(problem))
+                if problem.status == 409 && self.step.maintenance.is_none() =>
+            {
+                Ok(None)
+            }
+            other => unless_conflict(waiter, other).await,
+        }
     }
 
     /// Returns false while the server sees something else.
@@ -423,6 +431,8 @@ impl Job {
                 ..Default::default()
             };
             waiter.post(&EndMaintenance { id }, &end).await?;
+            // Until its next poll, the plan says that this command has not returned.
+            tokio::time::sleep(RETRY_AFTER).await;
         }
         Ok(())
     }
@@ -563,7 +573,7 @@ impl Job {
 /// Prints the last log lines of `unit`, if `host` responds.
 pub async fn print_log(ssh: &Ssh, host: &str, unit: &str) {
     let command = format!(
-        "journalctl --no-pager --quiet --lines=15 --unit={}",
+        "journalctl --no-pager --quiet --lines=20 --unit={}",
         quoted(unit)
     );
     if let Ok(log) = ssh.run(host, &command).await {

@@ -127,6 +127,12 @@ pub async fn open(
             let decryptor = Decryptor::new_async_buffered(received).await;
             let keys = keys.iter().map(|key| -> &dyn Identity { &**key });
             let decrypted = decryptor.and_then(|decryptor| decryptor.decrypt_async(keys));
+            let decrypted = decrypted.map_err(|error| match error {
+                age::DecryptError::NoMatchingKeys => {
+                    "it is for another key. Name the right file in --identity".to_owned()
+                }
+                other => other.to_string(),
+            });
             Either::Right(decrypted.map_err(cannot("decrypt the snapshot"))?)
         }
     };

@@ -71,21 +71,24 @@ report_kept_off() {
 }
 
 fail_with_log() {
-  journalctl -q --no-pager -n 20 -u "$UNIT" >&2 || true
-  fail "$1 Its last log lines are above."
+  [ "$SHOWS_LOG" = false ] || journalctl -q --no-pager -n 20 -u "$UNIT" >&2 || true
+  fail "$1"
 }
 
 # Takes the invocation that must have ended. etcd is "activating" until it has a quorum, so a process that
 # lasts is all that can be awaited.
 keeps_running() {
   for _ in $(seq 1200); do
+    # In this order, because the service may go on between them.
+    pending=$(unit_property Job)
+    invocation=$(unit_property InvocationID)
     process=$(unit_property MainPID)
-    if [ "$process" != 0 ] && [ "$(unit_property InvocationID)" != "$1" ]; then
+    if [ "$process" != 0 ] && [ "$invocation" != "$1" ]; then
       sleep 3
       [ "$(unit_property MainPID)" = "$process" ]
       return
     fi
-    [ -n "$(unit_property Job)" ] || [ "$(unit_property MainPID)" != "$process" ] || return 1
+    [ -n "$pending" ] || return 1
     sleep 0.5
   done
   return 1

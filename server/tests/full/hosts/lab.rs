@@ -109,6 +109,32 @@ impl Lab {
         self.run("ops", &format!("quorate ctl {arguments}"))
     }
 
+    /// Copies a file to the home folder on `ops`.
+    pub fn upload(&self, file: &Path, name: &str) {
+        let mut copy = self.script();
+        copy.args(["ssh", "ops", &format!("cat >{name}")]);
+        assert!(
+            copy.stdin(fs::File::open(file).unwrap())
+                .status()
+                .unwrap()
+                .success()
+        );
+    }
+
+    /// Adds the schedule `yearly`, with these further lines of TOML.
+    pub fn add_schedule(&self, settings: &str) {
+        let configure = format!(
+            r#"echo '
+[[snapshots.schedules]]
+name = "yearly"
+cron = "0 3 1 7 *"
+storage = ["backups"]
+keep = {{ last = 4 }}
+{settings}' | sudo tee -a /etc/quorate/quorate.toml && sudo quorate reload"#
+        );
+        self.run("ops", &configure).success();
+    }
+
     fn client(&self, arguments: &str) -> Running<'_> {
         self.spawn("ops", &format!("lab-client {arguments}"))
     }

@@ -1,5 +1,7 @@
 //! Lost hosts, and restores that go wrong.
 
+use quorate_test_console::object_storage::new_identity;
+
 use crate::hosts::{
     lab::{FIRST_HOSTS, Lab},
     site::{Site, advice_for, one_command},
@@ -45,11 +47,44 @@ fn rebuilds_from_snapshots_after_losing_all_hosts() {
         let refused = lab.ctl("recover etcd --from-snapshot latest --with h4.other.test --dry-run 2>&1");
         assert!(refused.code != Some(0) && refused.stdout.contains("https://h4.other.test:2380"), "{refused:?}");
         site.run_for_each(
-            "recover CLUSTER --from-snapshot latest --with h4.lab.test --refill h5.lab.test h6.lab.test --gone h1.lab.test h2.lab.test h3.lab.test",
+            "recover CLUSTER --from-snapshot latest --refill h4.lab.test h5.lab.test h6.lab.test --gone h1.lab.test h2.lab.test h3.lab.test",
         );
     });
     site.assert_lasts(&hosts);
     site.assert_restored(&hosts);
+}
+
+#[test]
+fn restores_encrypted_snapshots_with_a_dead_host() {
+    let lab = Lab::start(&["etcd-debian", "vault"]);
+    let mut site = Site::new(&lab, "vault");
+    lab.new_host("h4");
+    let folder = tempfile::tempdir().unwrap();
+    let [_, recipient] = ["wrong", "right"].map(|name| {
+        let file = folder.path().join(name);
+        let recipient = new_identity(&file);
+        lab.upload(&file, name);
+        recipient
+    });
+    lab.add_schedule(&format!(
+        "clusters = {:?}\nencrypt_to = [{recipient:?}]",
+        site.clusters
+    ));
+    site.losing_writes(|site| {
+        site.take_snapshots();
+        site.lose(&["h2"]);
+        let restore = "recover etcd --from-snapshot latest --identity";
+        for (key, advice) in [("wrong", "another key"), ("right", "--gone h2.lab.test")] {
+            let refused = lab.run("ops", &one_command(&format!("{restore} {key}")));
+            assert!(refused.stdout.contains(advice), "{refused:?}");
+        }
+        assert_eq!(site.json("plans")["items"].as_array().unwrap().len(), 0);
+        site.run(&format!("{restore} right --gone h2 --refill h4.lab.test"));
+        site.run("recover vault --from-snapshot latest --identity right");
+        site.run("replace vault h2 --with h4.lab.test --gone h2");
+    });
+    site.assert_lasts(&["h1", "h3", "h4"]);
+    site.assert_restored(&["h1", "h3", "h4"]);
 }
 
 #[test]
@@ -105,14 +140,14 @@ fn failed_restore_has_a_cause_and_a_way_back() {
     let undo = steps
         .filter_map(|step| step["command"].as_str())
         .find(|line| line.contains("--undo"));
-    let (undo, _) = undo.unwrap().split_once(" --reason").unwrap();
+    let (undo, _) = undo.unwrap().split_once(" --run --reason").unwrap();
 
     lab.run(
         second,
         "sudo systemctl stop etcd && sudo sed -i s/BROKEN/BEGIN/ /etc/etcd/tls/tls.key",
     )
     .success();
-    site.run(&undo.replace("quorate ctl ", "").replace(" --run", ""));
+    site.run(&undo.replace("quorate ctl ", ""));
     site.assert_lasts(&FIRST_HOSTS);
     assert_eq!(lab.get("etcd", "late").as_deref(), Some("written"));
 }

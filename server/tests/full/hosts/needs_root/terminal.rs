@@ -8,15 +8,6 @@ use crate::hosts::{
     site::one_command,
 };
 
-const SCHEDULE: &str = r#"
-[[snapshots.schedules]]
-name = "daily"
-clusters = ["etcd"]
-cron = "0 3 * * *"
-storage = ["backups"]
-keep = { last = 4 }
-"#;
-
 /// With the key `early`, and without anybody who unseals.
 fn healthy_lab(row: &str, cluster: &str) -> Lab {
     let lab = Lab::start(&[row]);
@@ -76,10 +67,8 @@ fn restart_asks_for_the_sudo_password_and_unseal_keys() {
 #[test]
 fn pasted_scripts_restore_etcd_without_the_server() {
     let lab = healthy_lab("etcd-debian", "etcd");
-    let configure =
-        format!("echo '{SCHEDULE}' | sudo tee -a /etc/quorate/quorate.toml && sudo quorate reload");
-    lab.run("ops", &configure).success();
-    lab.ctl("schedule run daily --reason drill --wait")
+    lab.add_schedule(r#"clusters = ["etcd"]"#);
+    lab.ctl("schedule run yearly --reason drill --wait")
         .success();
     lab.put("etcd", "late", "written");
     lab.run("ops", "sudo systemctl stop quorate").success();

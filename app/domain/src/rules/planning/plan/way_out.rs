@@ -11,7 +11,20 @@ use quorate_model::{
 use super::{StepEvidence, Subject, comparison::Comparison, has_other_members};
 use crate::text;
 
+/// Under systemd, each command of a plan does the whole job.
 pub(super) fn way_out(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
+    let mut steps = next_steps(plan, evidence);
+    for step in &mut steps {
+        if super::tasks::is_systemd(evidence.registration)
+            && !matches!(step.plan, None | Some(Goal::Defragment))
+        {
+            step.command = step.command.as_deref().map(text::command::with_run);
+        }
+    }
+    steps
+}
+
+fn next_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     let view = evidence.view;
     let Some((at, current)) = plan.current() else {
         return back_to_full_size(plan, evidence);
