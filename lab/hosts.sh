@@ -160,9 +160,9 @@ create_host() {
     mkdir -p "$STATE/hosts/$1"/{upper/etc,work,root}
     echo "$1" >"$files/etc/hostname"
     openssl rand -hex 16 >"$files/etc/machine-id"
-    mkdir -m 700 "$files/root"
-    cp "$STATE/seal.key" "$files/root/"
-    create_certificate "$1.lab.test" "$files/root/tls" -CA "$STATE/ca.crt" -CAkey "$STATE/ca.key" \
+    mkdir -m 700 "$files/etc/lab"
+    cp "$STATE/seal.key" "$files/etc/lab/"
+    create_certificate "$1.lab.test" "$files/etc/lab/tls" -CA "$STATE/ca.crt" -CAkey "$STATE/ca.key" \
         -addext "subjectAltName=DNS:$1.lab.test" -addext basicConstraints=CA:FALSE \
         -addext extendedKeyUsage=serverAuth,clientAuth
     ip netns add "$NETWORK.$1"

@@ -37,7 +37,7 @@ add_service_user() {
 # USER FOLDER
 install_certificate() {
     install -d -o "$1" -g "$1" -m 700 "$2"
-    install -o "$1" -g "$1" -m 600 /root/tls.crt /root/tls.key "$2"
+    install -o "$1" -g "$1" -m 600 /etc/lab/tls.crt /etc/lab/tls.key "$2"
 }
 
 # The package enables and starts a cluster of one member. It runs on with its former settings.
@@ -217,7 +217,7 @@ install_openbao-auto() {
     install_certificate secrets /etc/secrets/tls
     print_bao_unit secrets /etc/secrets/conf.d >/etc/systemd/system/secrets.service
     install -d -g secrets -m 750 /etc/secrets/conf.d
-    install -g secrets -m 640 /root/seal.key /etc/secrets/
+    install -g secrets -m 640 /etc/lab/seal.key /etc/secrets/
     print_bao_listener /etc/secrets/tls >/etc/secrets/conf.d/listener.hcl
     cat >/etc/secrets/conf.d/storage.hcl <<END
 storage "raft" {

@@ -44,7 +44,7 @@ END
 
 # As admin on ops, like the functions below.
 configure_ops() {
-    sudo install -o admin -g admin -m 600 /root/tls.crt /root/tls.key ~
+    sudo install -o admin -g admin -m 600 /etc/lab/tls.crt /etc/lab/tls.key ~
     sudo ln -s /opt/lab/client.py /usr/local/bin/lab-client
     sudo ln -s /opt/lab/programs/{etcdctl,bao,vault} /usr/local/bin/
     sudo install /dev/stdin /usr/local/bin/ansible-playbook <<'END'

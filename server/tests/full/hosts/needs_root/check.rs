@@ -71,11 +71,11 @@ fn check_runs_as_service_and_its_advice_works() {
     run("test -d /run/quorate");
 
     // Only the unit names these files, and only systemd can read the certificate.
-    run("sudo install -m 600 /etc/quorate/etcd-client.pem /root/tls.pem");
+    run("sudo install -m 600 /etc/quorate/etcd-client.pem /etc/lab/tls.pem");
     run("sudo install -m 600 /etc/quorate/etcd-client.key /etc/quorate/tls.key");
     edit_unit(
         &lab,
-        "LoadCredential=cert:/root/tls.pem\n\
+        "LoadCredential=cert:/etc/lab/tls.pem\n\
          Environment=QUORATE_SERVER__TLS__CERT_FILE=/run/credentials/quorate.service/cert\n\
          Environment=QUORATE_SERVER__TLS__KEY_FILE=%E/%N/tls.key",
     );
