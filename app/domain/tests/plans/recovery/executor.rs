@@ -475,22 +475,26 @@ fn unit_that_is_stopped_or_empty_needs_a_confirmation() {
         for (state, is_contradicted) in [(NodeState::Sealed, true), (state, false)] {
             run.probes[0].state = state;
             assert_eq!(run.poll(), Next::Wait(WaitReason::Person), "{step:?}");
-            let evidence = StepEvidence {
-                view: &scene.view,
-                registration: &scene.state.registration,
-                group_table: None,
-                change: None,
-                maintenance: None,
-                is_listening: false,
-                probes: &run.probes,
-                has_upload: false,
-                not_allowed: &[],
-            };
+            let evidence = evidence(&scene, &run.probes);
             assert_eq!(
                 plan::contradiction(&run.plan, &evidence).is_some(),
                 is_contradicted,
                 "{step:?}"
             );
         }
+    }
+}
+
+pub fn evidence<'a>(scene: &'a Scene, probes: &'a [NodeProbe]) -> StepEvidence<'a> {
+    StepEvidence {
+        view: &scene.view,
+        registration: &scene.state.registration,
+        group_table: None,
+        change: None,
+        maintenance: None,
+        is_listening: false,
+        probes,
+        has_upload: false,
+        not_allowed: &[],
     }
 }

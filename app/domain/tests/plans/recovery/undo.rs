@@ -1,17 +1,15 @@
 //! The way back: what an ended recovery offers, the steps of an undo, its refusals and its proof.
 
-use quorate_domain::{
-    plan,
-    plan::{Next, StepEvidence},
-    recovery,
-    recovery::RecoverySituation,
-};
+use quorate_domain::{plan, plan::Next, recovery, recovery::RecoverySituation};
 use quorate_model::{
     Check, Goal, Kind, MachineAction, Mismatch, NodeProbe, NodeState, Plan, PlanState,
     PlanStepState, RecoveryStep as Step, StopReason,
 };
 
-use super::{CLUSTER_ID, MAJORITY_LOST, NOW, REVISION, Scene, goal, members_at, positions};
+use super::{
+    CLUSTER_ID, MAJORITY_LOST, NOW, REVISION, Scene, executor::evidence, goal, members_at,
+    positions,
+};
 use crate::{
     cluster::Process::{self, Running, Stopped},
     poll::COMMIT_INDEX,
@@ -47,20 +45,6 @@ fn preview(scene: &Scene, ended: &[&Plan], goal: &Goal) -> Result<Plan, Vec<Chec
 fn assert_refused(scene: &Scene, ended: &[&Plan], id: &str, words: &str) {
     let checks = preview(scene, ended, &undo(id, &[])).unwrap_err();
     assert!(checks[0].text.contains(words), "{checks:?}");
-}
-
-fn evidence<'a>(scene: &'a Scene, probes: &'a [NodeProbe]) -> StepEvidence<'a> {
-    StepEvidence {
-        view: &scene.view,
-        registration: &scene.state.registration,
-        group_table: None,
-        change: None,
-        maintenance: None,
-        is_listening: false,
-        probes,
-        has_upload: false,
-        not_allowed: &[],
-    }
 }
 
 /// The nodes of `scene` with their former data, led by n1.
