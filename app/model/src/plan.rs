@@ -411,6 +411,13 @@ impl RecoveryStep {
 }
 
 impl Task {
+    /// A recovery goes on if a member cannot save its data first. Only a saved snapshot clears the step's detail.
+    #[must_use]
+    pub fn is_skipped(&self, state: PlanStepState, detail: &str) -> bool {
+        let saves = matches!(self, Self::Recover { step, .. } if *step == RecoveryStep::Save);
+        saves && state == PlanStepState::Done && !detail.is_empty()
+    }
+
     /// The approved address of the member that it adds.
     #[must_use]
     pub fn added_address(&self) -> Option<&str> {

@@ -92,31 +92,31 @@ fn TopLine() -> impl IntoView {
 fn Breadcrumbs() -> impl IntoView {
     let base = use_context::<BasePath>().unwrap_or_default();
     let location = use_location().pathname;
+    let state = use_live().state;
+    let cluster = memo(move || state.with(|state| Some(state.cluster.as_ref()?.name.to_string())));
     let breadcrumbs = move || {
         let path = location.get();
-        let (parent, current) = breadcrumbs(base.strip(&path));
-        let parent = parent.map(|(to, label)| {
-            view! { <a href=base.path(to)>{label}</a> <span class="top-slash" aria-hidden="true">"/"</span> }
+        let current =
+            title::name_of_path(base.strip(&path)).unwrap_or_else(|| words::NOT_FOUND.to_owned());
+        let parents = parents(base.strip(&path), cluster.get()).into_iter().map(|(to, label)| {
+            view! { <a href=base.path(&to)>{label}</a> <span class="top-slash" aria-hidden="true">"/"</span> }
         });
-        view! { {parent} <span class="top-here">{current}</span> }
+        view! { {parents.collect_view()} <span class="top-here">{current}</span> }
     };
     view! { <nav class="top-crumbs" aria-label=words::BREADCRUMBS>{reactive_view(breadcrumbs)}</nav> }
 }
 
-/// The parent page, if there is one, and this page.
-fn breadcrumbs(path: &str) -> (Option<(&'static str, &'static str)>, String) {
-    let current = title::name_of_path(path).unwrap_or_else(|| words::NOT_FOUND.to_owned());
-    let parent = match path
-        .trim_matches('/')
-        .split_once('/')
-        .map(|(first, _)| first)
-    {
-        Some("clusters") => Some(("/", words::FLEET)),
-        Some("changes" | "plans") => Some(("/changes", words::CHANGES)),
-        Some("audit") => Some(("/audit", words::AUDIT)),
-        _ => None,
-    };
-    (parent, current)
+/// The path and the name of each page above this one.
+fn parents(path: &str, cluster: Option<String>) -> Vec<(String, String)> {
+    let link = |to: &str, name: &str| (to.to_owned(), name.to_owned());
+    let (section, _) = path.trim_matches('/').split_once('/').unwrap_or_default();
+    match (section, cluster) {
+        ("clusters", _) => vec![link("/", words::FLEET)],
+        ("plans", Some(name)) => vec![link("/", words::FLEET), (format!("/clusters/{name}"), name)],
+        ("changes" | "plans", _) => vec![link("/changes", words::CHANGES)],
+        ("audit", _) => vec![link("/audit", words::AUDIT)],
+        _ => Vec::new(),
+    }
 }
 
 /// Whether the page is live, and the age of its data once it is old. Screen readers do not announce

@@ -47,6 +47,7 @@ pub fn plan_steps(shown: &ShownPlan, mut form: Option<AnyView>) -> AnyView {
         };
         // A rolling plan has the same details for each member. Most are about what will happen.
         let has_detail = match step.state {
+            PlanStepState::Done if step.needs_confirmation => false,
             _ if is_recovery => true,
             PlanStepState::Current => true,
             PlanStepState::Pending => !explained.contains(&step.detail.as_str()),
@@ -74,6 +75,7 @@ fn item(
     task: Option<AnyView>,
 ) -> AnyView {
     let (state, mark) = match step.state {
+        state if step.task.is_skipped(state, &step.detail) => ("skipped", "!".to_owned()),
         PlanStepState::Pending => ("pending", number.to_string()),
         PlanStepState::Current => ("current", number.to_string()),
         PlanStepState::Done => ("done", "✓".to_owned()),

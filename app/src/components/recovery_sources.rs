@@ -15,6 +15,7 @@ pub fn recovery_sources(
     sources: &[RecoverySource],
     chosen: &str,
     basis: &str,
+    aside: &'static str,
     name: impl Fn(&RecoverySource) -> AnyView,
 ) -> AnyView {
     let mut first = Vec::new();
@@ -33,7 +34,7 @@ pub fn recovery_sources(
     });
     let basis = (!basis.is_empty()).then(|| basis.to_owned());
     let basis = basis.map(|text| view! { <p class="hint plan-more">{text}</p> });
-    let aside = view! { <span class="panel-aside">{words::BEST_FIRST}</span> }.into_any();
+    let aside = view! { <span class="panel-aside">{aside}</span> }.into_any();
     view! { <Panel id="sources" title=words::SOURCES aside=aside><ul>{first}</ul> {more} {basis}</Panel> }
         .into_any()
 }

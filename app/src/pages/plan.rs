@@ -144,6 +144,7 @@ fn details(shown: &ShownPlan) -> AnyView {
             &recovery.sources,
             &recovery.source,
             &recovery.basis,
+            words::WHEN_PLANNED,
             |source| source.name.clone().into_any(),
         ),
         None => text_panel("before-after", changes::BEFORE_AND_AFTER, plan_effect(plan)),

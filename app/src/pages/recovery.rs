@@ -199,7 +199,13 @@ impl RecoveryPage {
             let href = recovery_path(&place, &[(name, source.id.clone())]);
             view! { <a href=href>{source.name.clone()}</a> }.into_any()
         };
-        let list = recovery_sources(&options.sources, chosen, &options.basis, link);
+        let list = recovery_sources(
+            &options.sources,
+            chosen,
+            &options.basis,
+            plans::BEST_FIRST,
+            link,
+        );
         let needs_machines = match recovery {
             Some(recovery) if recovery.method != RecoveryMethod::Restore => true,
             // The field must stay, so that wrong addresses can be removed.

@@ -111,6 +111,7 @@ pub const SNAPSHOT_FILE: &str = "Decrypted snapshot";
 pub const UPLOAD: &str = "Upload";
 pub const SOURCES: &str = "Recover from";
 pub const BEST_FIRST: &str = "best first";
+pub const WHEN_PLANNED: &str = "state when planned";
 pub const CHOSEN: &str = "Chosen";
 pub const MORE_SOURCES: &str = "More sources";
 
@@ -182,6 +183,7 @@ pub fn step_state(step: &PlanStep) -> String {
     let is_manual_recovery =
         step.kind == PlanStepKind::Manual && matches!(step.task, Task::Recover { .. });
     match (step.state, step.started_at.zip(step.ended_at)) {
+        (state, _) if step.task.is_skipped(state, &step.detail) => "skipped".to_owned(),
         (PlanStepState::Done, Some((_, ended))) if is_manual_recovery => {
             let how = if step.needs_confirmation {
                 "confirmed"

@@ -148,7 +148,11 @@ fn print_problem(problem: &Problem) {
     if let Some(detail) = &problem.detail {
         output::print_error(format!("  {detail}"));
     }
-    for check in &problem.checks {
+    for check in problem
+        .checks
+        .iter()
+        .filter(|check| check.text != problem.title)
+    {
         output::print_error(format!(
             "  {}: {}",
             text::level_label(check.level),

@@ -33,7 +33,7 @@ pub fn Command(
     view! {
         <div class="command">
             <code class="command-text" role="group" aria-label=label tabindex=scroll_stop(&command)>{whole_ports(&command)}</code>
-            <button type="button" class="quiet"
+            <button type="button" class="quiet needs-script"
                 aria-label=format!("{}: {label}", words::COPY) on:click=copy>
                 {words::COPY}
             </button>

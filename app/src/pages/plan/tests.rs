@@ -1,6 +1,8 @@
 //! The page of a plan as HTML.
 
-use quorate_model::{Goal, MachineAction, MachineTask, NextStep, Plan, PlanState, TaskMember};
+use quorate_model::{
+    Goal, MachineAction, MachineTask, NextStep, Plan, PlanState, RecoveryStep, Task, TaskMember,
+};
 
 use super::details;
 use crate::{
@@ -113,6 +115,23 @@ fn recovery_shows_its_source_and_asks_for_the_upload() {
     assert_contains(&html, &texts);
     assert!(!html.contains("value=\"confirm\""), "{html}");
     assert_eq!(html.matches("plan-later").count(), 1, "{html}");
+}
+
+#[test]
+fn unsaved_snapshot_is_shown_as_skipped() {
+    for (detail, ticks) in [("", 1), ("It was not saved.", 0)] {
+        let mut plan = recovery(PlanState::Waiting, 1);
+        let step = &mut plan.steps[0];
+        step.task = Task::Recover {
+            step: RecoveryStep::Save,
+            address: None,
+        };
+        (step.detail, step.needs_confirmation) = (detail.to_owned(), false);
+        let html = page(plan, true);
+        assert_eq!(html.matches('✓').count(), ticks, "{html}");
+        assert_eq!(html.contains("skipped"), ticks == 0, "{html}");
+        assert_contains(&html, &[detail]);
+    }
 }
 
 #[test]

@@ -105,6 +105,16 @@ impl JoinRule {
         }
     }
 
+    /// The allowed host whose first label is `short`.
+    fn full_name(&self, short: &str) -> Option<String> {
+        match &self.hosts {
+            _ if short.contains(['.', ':']) => None,
+            Hosts::One(host) => (host.split_once('.')?.0 == short).then(|| host.clone()),
+            Hosts::Domain(domain) => Some(format!("{short}.{domain}")),
+            Hosts::Network(_) => None,
+        }
+    }
+
     /// Why the rule does not allow an address of its own shape, and what to change.
     fn conflict(&self, address: &Address) -> Option<String> {
         let add = format!("add \"{address}\" to `join_allowed`. {RELOAD}");
@@ -113,9 +123,11 @@ impl JoinRule {
         let limit = match difference {
             Difference { host: true, .. } => {
                 let host = &address.host;
-                return Some(format!(
-                    "No rule allows the host {host}. If the address is correct, {add}"
-                ));
+                let advice = match self.full_name(host) {
+                    Some(name) => format!("If you mean {name}, give its full name. Otherwise"),
+                    None => "If the address is correct".to_owned(),
+                };
+                return Some(format!("No rule allows the host {host}. {advice}, {add}"));
             }
             Difference { scheme: true, .. } => scheme.unwrap_or_default().to_owned(),
             Difference { port: true, .. } => self.port_in_words(),
@@ -239,7 +251,10 @@ pub(crate) fn correction(text: &str, rules: &[JoinRule]) -> String {
     let Some(address) = Address::parse(text) else {
         return "Give host and port, for example https://10.20.3.4:8200.".to_owned();
     };
-    let distance = |rule: &&JoinRule| rule.difference(&address.shaped_like(rule));
+    let distance = |rule: &&JoinRule| {
+        let difference = rule.difference(&address.shaped_like(rule));
+        (difference, rule.full_name(&address.host).is_none())
+    };
     let Some(rule) = rules.iter().min_by_key(distance) else {
         return format!(
             "`join_allowed` of this cluster is empty. Add \"{address}\" or its network. {RELOAD}"

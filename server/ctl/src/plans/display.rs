@@ -2,9 +2,7 @@
 //! as a runbook.
 
 use quorate_api::{PlanResponse, PlanStepResponse};
-use quorate_model::{
-    PlanState, PlanStepState, RecoveryOptions, RecoverySource, RecoveryStep, SourceKind, Task,
-};
+use quorate_model::{PlanState, RecoveryOptions, RecoverySource, SourceKind, Task};
 
 use crate::{
     output::{self, TerminalLine, cell},
@@ -35,16 +33,9 @@ pub fn step_text(step: &PlanStepResponse) -> String {
     }
 }
 
-/// A recovery goes on if a member cannot save its data first. Only a saved snapshot clears the detail.
 pub fn is_skipped_snapshot(step: &PlanStepResponse) -> bool {
-    matches!(
-        step.task.known(),
-        Some(Task::Recover {
-            step: RecoveryStep::Save,
-            ..
-        })
-    ) && step.state == PlanStepState::Done
-        && !step.detail.is_empty()
+    let task = step.task.known();
+    task.is_some_and(|task| task.is_skipped(step.state, &step.detail))
 }
 
 /// `step 2 of 5: …`, for the position 1.

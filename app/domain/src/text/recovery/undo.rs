@@ -38,6 +38,13 @@ fn offer_undo(ended: &Plan, text: &str, with: Vec<String>) -> NextStep {
     offer(ended, &format!("{text}{condition}"), goal)
 }
 
+pub(crate) fn left_stopped(members: &[String]) -> NextStep {
+    NextStep::manual(format!(
+        "This plan keeps {} off, also after a reboot.",
+        names(members)
+    ))
+}
+
 pub(crate) fn offer_former_data(ended: &Plan, with: Vec<String>) -> NextStep {
     offer_undo(
         ended,

@@ -8,7 +8,7 @@ use quorate_model::{
 
 use super::{
     CLUSTER_ID, MAJORITY_LOST, NOW, REVISION, Scene, executor::evidence, goal, members_at,
-    positions,
+    positions, use_systemd,
 };
 use crate::{
     cluster::Process::{self, Running, Stopped},
@@ -150,6 +150,20 @@ fn without_a_rewrite_only_stopped_members_are_started() {
     assert_eq!(members_at(&plan, &[Step::Start]), ["n1"]);
     assert!(positions(&plan, &[Step::Stop, Step::SwitchBack, Step::Adopt]).is_empty());
     assert_refused(&etcd(&[Running; 3]), &[&first], "first", "run again");
+}
+
+#[test]
+fn cancelled_restore_names_the_members_kept_off() {
+    let plan = etcd(&[Running; 3])
+        .edited(use_systemd)
+        .plan(&goal(None, Some("new")));
+    let down = etcd(&[Stopped; 3]).edited(use_systemd);
+    let ended = cancelled(plan, "first", Step::Rewrite, &down);
+    let text = &ended.next_steps[0].text;
+    let rewritten = members_at(&ended, &[Step::Rewrite]);
+    for name in ALL {
+        assert_eq!(text.contains(name), rewritten[0] != name, "{text}");
+    }
 }
 
 #[test]

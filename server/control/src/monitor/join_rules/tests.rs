@@ -227,6 +227,16 @@ fn c5_corrected_address_and_rule_are_allowed() {
 }
 
 #[test]
+fn short_name_is_corrected_to_the_allowed_one() {
+    for rule in ["https://*.example:8200", "https://h4.example:8200"] {
+        let rules = ["https://h3.example:8200", rule].map(|rule| JoinRule::parse(rule).unwrap());
+        let advice = correction("https://h4:8200", &rules);
+        assert!(advice.contains("If you mean h4.example,"), "{advice}");
+        assert!(is_allowed(rule, "https://h4.example:8200"));
+    }
+}
+
+#[test]
 fn correction_follows_the_nearest_rule() {
     let rules = [
         "http://127.0.0.1:1",

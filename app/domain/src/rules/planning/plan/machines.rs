@@ -124,13 +124,8 @@ pub(super) fn full_address(
     if entry.contains(':') && host.parse::<Ipv6Addr>().is_err() {
         return Some(entry.trim_end_matches('/').to_owned());
     }
-    let address_of = |member: &MemberView| {
-        if view.kind.membership_rules().join.uses_api_address() {
-            member.api_address.clone()
-        } else {
-            member.address.split(',').next().map(str::to_owned)
-        }
-    };
+    let address_of =
+        |member: &MemberView| join_address(view, &member.address, member.api_address.as_deref());
     let host = match view.members_matching(host).as_slice() {
         [] if !Reported::name(host).is_placeholder() => host,
         &[own] => match address_of(own) {
@@ -153,13 +148,8 @@ pub(super) fn full_address(
 pub fn full_entry(view: &ClusterView, former: &[Member], entry: &str) -> String {
     let typed = entry.split_once('=').map_or(entry, |(_, typed)| typed);
     let host = typed.trim_matches(['[', ']']);
-    let address_of = |member: &Member| {
-        if view.kind.membership_rules().join.uses_api_address() {
-            member.api_address.clone()
-        } else {
-            member.address.split(',').next().map(str::to_owned)
-        }
-    };
+    let address_of =
+        |member: &Member| join_address(view, &member.address, member.api_address.as_deref());
     let like_former = || {
         if Reported::name(host).is_placeholder() || view.members_matching(host).len() > 1 {
             return None;
@@ -172,6 +162,15 @@ pub fn full_entry(view: &ClusterView, former: &[Member], entry: &str) -> String 
     full_address(view, &[], typed)
         .or_else(like_former)
         .map_or_else(|| entry.to_owned(), |address| format!("{name}{address}"))
+}
+
+/// The one of a member's addresses by which a new member is named.
+fn join_address(view: &ClusterView, raft: &str, api: Option<&str>) -> Option<String> {
+    if view.kind.membership_rules().join.uses_api_address() {
+        api.map(str::to_owned)
+    } else {
+        raft.split(',').next().map(str::to_owned)
+    }
 }
 
 /// `host` with the scheme and the port of `pattern`.

@@ -53,8 +53,11 @@ fn next_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
         let retired: Vec<&str> = retired.iter().map(|member| member.name.as_str()).collect();
         let must_stay_off = plan.has_begun_to_rewrite() && !retired.is_empty();
         let warning = must_stay_off.then(|| text::keep_retired_off(&retired));
+        let kept_off = super::recovery::undo::left_stopped(plan)
+            .filter(|_| !has_healed && super::tasks::is_systemd(evidence.registration));
         return warning
             .into_iter()
+            .chain(kept_off)
             .chain((!has_healed).then_some(again))
             .chain(super::recovery::undo::offers(plan, evidence))
             .chain(remove_copies(plan, at))

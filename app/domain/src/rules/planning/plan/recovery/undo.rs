@@ -158,6 +158,19 @@ fn left_out(members: &[Member], way_back: &WayBack) -> Vec<String> {
     others.map(|member| member.name.clone()).collect()
 }
 
+/// Names the members that `plan` has stopped, and that none of its later steps has touched.
+pub(crate) fn left_stopped(plan: &Plan) -> Option<NextStep> {
+    let may_run = |stop: &PlanStep| {
+        begun(plan, &[Step::Empty, Step::Rewrite, Step::Start])
+            .any(|step| step.member == stop.member)
+    };
+    let names: Vec<String> = begun(plan, &[Step::Stop])
+        .filter(|stop| stop.state == PlanStepState::Done && !may_run(stop))
+        .filter_map(|stop| stop.member.clone())
+        .collect();
+    (!names.is_empty()).then(|| words::left_stopped(&names))
+}
+
 /// The next steps back, for a recovery that has not reached its end.
 pub(crate) fn offers(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     let Some(way_back) = after(plan) else {
