@@ -7,6 +7,25 @@ use crate::hosts::{
     site::{Site, advice_for, one_command},
 };
 
+/// The arguments of the guide's `--run` command with this option, for the hosts of the lab.
+fn documented(option: &str, cluster: &str) -> String {
+    let guide = include_str!("../../../../../docs/recovery.md");
+    let mut commands = guide.lines().filter_map(|line| {
+        Some(
+            line.split_once("quorate ctl ")?
+                .1
+                .split_once(" --reason")?
+                .0,
+        )
+    });
+    let command = commands.find(|command| command.contains(" --run") && command.contains(option));
+    command
+        .unwrap()
+        .replace(" --run", "")
+        .replace("etcd-eu", cluster)
+        .replace(".example", ".lab.test")
+}
+
 #[test]
 fn returns_to_three_voters_after_losing_two_hosts() {
     let lab = Lab::start(&["etcd-debian", "openbao-shamir"]);
@@ -18,9 +37,7 @@ fn returns_to_three_voters_after_losing_two_hosts() {
         let refused = lab.run("ops", &one_command("recover etcd --refill h4.other.test"));
         assert!(refused.stdout.contains("join_allowed"), "{refused:?}");
         assert_eq!(site.json("plans")["items"].as_array().unwrap().len(), 0);
-        site.run_for_each(
-            "recover CLUSTER --gone h2.lab.test h3.lab.test --refill h4.lab.test h5.lab.test",
-        );
+        site.run_for_each(&documented("--gone", "CLUSTER"));
     });
     site.assert_lasts(&["h1", "h4", "h5"]);
 
@@ -92,7 +109,7 @@ fn failed_restore_has_a_cause_and_a_way_back() {
     let lab = Lab::start(&["etcd-flags", "openbao-auto"]);
     let mut site = Site::new(&lab, "bao");
     site.take_snapshots();
-    let restore = one_command("recover etcd --from-snapshot latest");
+    let restore = one_command(&documented("--from-snapshot", "etcd"));
 
     // What can be known before stops nothing.
     let processes = || FIRST_HOSTS.map(|host| lab.run(host, "pidof etcd").success());
@@ -147,7 +164,9 @@ fn failed_restore_has_a_cause_and_a_way_back() {
         "sudo systemctl stop etcd && sudo sed -i s/BROKEN/BEGIN/ /etc/etcd/tls/tls.key",
     )
     .success();
-    site.run(&undo.replace("quorate ctl ", ""));
+    let arguments = documented("--undo", "etcd").replace("PLAN", id.as_str().unwrap());
+    assert_eq!(undo, format!("quorate ctl {arguments}"));
+    site.run(&arguments);
     site.assert_lasts(&FIRST_HOSTS);
     assert_eq!(lab.get("etcd", "late").as_deref(), Some("written"));
 }

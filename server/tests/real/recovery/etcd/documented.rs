@@ -49,7 +49,8 @@ async fn documented_commands_start_both_kinds_of_recovery() {
 
     let [undo] = UNDO.blocks();
     let undo = undo.replace("PLAN", admin.plan["id"].as_str().unwrap());
-    recover(&mut admin, &undo).await;
+    // These machines have no ssh. The part `hosts-recovery` runs the whole command.
+    recover(&mut admin, &undo.replace(" --run", "")).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
