@@ -190,7 +190,8 @@ impl Case {
             Goal::Defragment => has_all(|node| !node.votes || node.defragmentations == 1),
             _ => cluster.count(|node| !node.is_member && !node.is_removed) == 0,
         };
-        let may_return = cluster.count(|node| node.is_removed && !node.is_kept_off) > 0;
+        let may_return =
+            cluster.count(|node| node.is_removed && !node.is_member && !node.is_kept_off) > 0;
         is_done
             && !(self.is_systemd && may_return)
             && cluster.count(Node::is_voter) == self.voters_after

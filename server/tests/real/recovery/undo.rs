@@ -69,6 +69,9 @@ async fn etcd_returns_after_two_attempts_and_a_cancelled_undo() {
 async fn adopted_etcd_returns_and_loses_the_later_writes() {
     let mut admin = restoring_etcd().await;
     admin.follow_to_end("succeeded").await;
+    // This also signs the client in again.
+    let (leader, kept) = (admin.site.state().await.leader, admin.kept);
+    assert!(admin.machines().lost_writes(&leader, kept).await > 0);
     admin.write().await;
     admin.goes_back = true;
     let undo = recovery(json!({ "undo": admin.plan["id"] }));
