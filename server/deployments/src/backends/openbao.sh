@@ -37,7 +37,7 @@ wait_until() {
     ! "$@" >/dev/null 2>&1 || return 0
     sleep 1
   done
-  fail "Timeout: $*"
+  fail "Timeout: $*. Read the log of the service, and run this step again."
 }
 
 # Only a Shamir seal needs force: its temporary keys differ from those of the snapshot. With another seal,
