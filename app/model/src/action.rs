@@ -66,6 +66,8 @@ pub enum RecoveryOperation {
     /// sent to it.
     Adopt {
         addresses: Vec<String>,
+        /// The API addresses of former members whose data is known to be gone.
+        emptied: Vec<String>,
         retired: Vec<Member>,
     },
     /// Makes a write that leaves no data, and requires that all members have the same data.

@@ -487,8 +487,15 @@ impl ClusterMonitor {
         let lineage = self.state.read().memory.lineage.clone();
         let retired = match &step.action {
             Action::Recover {
-                operation: RecoveryOperation::Adopt { addresses, retired },
-            } => Some(lineage.with_former_voters(retired, addresses)),
+                operation:
+                    RecoveryOperation::Adopt {
+                        addresses,
+                        emptied,
+                        retired,
+                    },
+            } => {
+                Some(lineage.with_former_voters(retired, &[addresses.as_slice(), emptied].concat()))
+            }
             _ => None,
         };
         let has_new_id = self.is_replaced();

@@ -119,9 +119,10 @@ impl Lineage {
         self.retired.truncate(MOST_RETIRED);
     }
 
-    /// `retired`, and the voters that earlier recoveries have dropped, unless they are at `adopted` addresses.
+    /// `retired`, and the voters that are already known as dropped, also by a poll during this recovery. Those
+    /// at `harmless` addresses have no former data.
     #[must_use]
-    pub fn with_former_voters(&self, retired: &[Member], adopted: &[String]) -> Vec<Member> {
+    pub fn with_former_voters(&self, retired: &[Member], harmless: &[String]) -> Vec<Member> {
         let recovery = self
             .recovery
             .iter()
@@ -132,7 +133,7 @@ impl Lineage {
                 voter
                     .api_address
                     .as_ref()
-                    .is_some_and(|address| !adopted.contains(address))
+                    .is_some_and(|address| !harmless.contains(address))
                     && retired
                         .iter()
                         .all(|node| node.api_address != voter.api_address)

@@ -25,8 +25,12 @@ fn former_voter(observation: &Observation, wanted: &str) -> Option<Option<bool>>
 }
 
 async fn adopt(driver: &Arc<dyn Driver>, addresses: Vec<String>) -> Applied {
-    let retired = Vec::new();
-    recover(driver, RecoveryOperation::Adopt { addresses, retired }, "").await
+    let operation = RecoveryOperation::Adopt {
+        addresses,
+        emptied: Vec::new(),
+        retired: Vec::new(),
+    };
+    recover(driver, operation, "").await
 }
 
 #[tokio::test]

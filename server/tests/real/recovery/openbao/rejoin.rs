@@ -139,6 +139,27 @@ async fn vault_recovers_to_full_size() {
     recover_to_full_size("vault", Seal::Shamir, NodeIds::Fixed).await;
 }
 
+/// Once `retry_join` has reached a leader, they look like sealed former voters to every poll.
+#[tokio::test(flavor = "multi_thread")]
+async fn nodes_seen_empty_only_by_the_plan_raise_no_issue() {
+    let mut admin = start("bao", Seal::Shamir, NodeIds::Fixed).await;
+    admin.lose_majority().await;
+    admin.submit(recovery(json!({}))).await;
+    admin.retire_and_restart().await;
+    admin.follow_to("unseal").await;
+    admin.skip();
+    let step = admin.step().clone();
+    admin.site.program.kill();
+    admin.site.run_step(&step).await.unwrap();
+    let cluster = admin.cluster();
+    for node in ["n1", "n2", "n3"] {
+        let is_initialized = async || matches!(cluster.health(node).await, Some(200 | 503));
+        wait::until("retry_join reaches the leader", 60, is_initialized).await;
+    }
+    admin.kill_console().await;
+    admin.finish_at_full_size().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_join_a_rebuilt_node_after_its_restart() {
     let mut admin = start("bao", Seal::Static, NodeIds::Fixed).await;

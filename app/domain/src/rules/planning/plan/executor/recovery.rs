@@ -119,6 +119,12 @@ impl Executor<'_> {
                     .iter()
                     .filter_map(|member| member.api_address.clone())
                     .collect(),
+                emptied: recovery
+                    .retired
+                    .iter()
+                    .filter(|member| nodes.is_cleared(member))
+                    .filter_map(|member| member.api_address.clone())
+                    .collect(),
                 retired: recovery
                     .retired
                     .iter()
