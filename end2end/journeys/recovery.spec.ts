@@ -8,6 +8,7 @@ import { OpenBao } from "../clusters/openbao.ts";
 import { until } from "../clusters/program.ts";
 import { checkAccessibility } from "../console/accessibility.ts";
 import { expect, folderOf, test as base } from "../console/fixtures.ts";
+import { Rest } from "../console/quorate.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 import { PlanPage } from "../pages/plan.ts";
 
@@ -57,7 +58,8 @@ test("a healthy cluster has a runbook that prints, also without scripts", FULL, 
   await expect(button).toBeDisabled();
   await expect(button).toHaveAccessibleDescription(/\S/);
   await checkAccessibility(page, "recovery-runbook");
-  const restore = (page: Page) => page.locator(".command").filter({ hasText: "snapshot restore" });
+  const restore = (page: Page) =>
+    page.getByRole("listitem").filter({ hasText: /Rebuild n\d/ }).locator(".command", { hasText: "snapshot restore" });
   await restore(page).getByRole("button", { name: /^Copy/ }).click();
   await expect(restore(page).getByRole("status")).toHaveText("Copied");
   expect(await page.evaluate(() => navigator.clipboard.readText())).toBe(await restore(page).locator("code").textContent());
@@ -71,6 +73,7 @@ test("a healthy cluster has a runbook that prints, also without scripts", FULL, 
   await sources.getByRole("link", { name: "n2" }).click();
   await expect(sources.getByRole("listitem").filter({ hasText: "Chosen" })).toContainText("n2");
   await expect(restore(still)).toContainText(etcd.dataDir("n2"));
+  await expect(still.getByRole("button", { name: /^Copy/ })).toHaveCount(0);
 });
 
 test("OpenBao accepts writes again after two of three voters are deleted", FULL, async ({ openbao: bao, baoMachines, ownConsole, signedIn, browserErrors }) => {
@@ -138,7 +141,7 @@ test("etcd comes back from a snapshot after all machines are lost", FULL, async 
   await page.getByLabel(/^Reason/).fill("Journey: the site is gone");
   await start(page, "keys");
   const plan = await PlanPage.opened(page);
-  etcdMachines.environment = served.rest("admin").environment;
+  etcdMachines.environment = Rest.withRole(served.address, "admin", ["--config", served.config]).environment;
   await plan.followCommands((command) => etcdMachines.paste(command));
 
   expect(await etcd.get("before")).toBe("kept");
