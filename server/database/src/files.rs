@@ -26,12 +26,18 @@ pub fn private_directory(directory: &Path) -> io::Result<()> {
 /// # Errors
 /// An error of the file system.
 pub fn private_file(file: &Path) -> io::Result<()> {
-    OpenOptions::new()
-        .create(true)
-        .append(true)
-        .mode(0o600)
-        .open(file)
-        .and_then(|opened| opened.set_permissions(Permissions::from_mode(0o600)))
+    if file.is_file() {
+        // Closing a file releases all POSIX locks of this process on it, also those of SQLite.
+        // See section 2.2 of https://sqlite.org/howtocorrupt.html.
+        rustix::fs::access(file, rustix::fs::Access::WRITE_OK)?;
+    } else {
+        OpenOptions::new()
+            .create(true)
+            .append(true)
+            .mode(0o600)
+            .open(file)?;
+    }
+    std::fs::set_permissions(file, Permissions::from_mode(0o600))
 }
 
 /// Replaces a private file atomically and durably. Writes through no link in its folder.
@@ -70,6 +76,23 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::free_bytes;
+
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn private_file_keeps_the_locks_of_this_process() {
+        use std::os::fd::AsRawFd as _;
+
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let is_locked = || {
+            let about = format!("/proc/self/fdinfo/{}", file.as_raw_fd());
+            std::fs::read_to_string(about).unwrap().contains("POSIX")
+        };
+        rustix::fs::fcntl_lock(&file, rustix::fs::FlockOperation::LockShared).unwrap();
+        super::private_file(file.path()).unwrap();
+        assert!(is_locked());
+        std::fs::read(file.path()).unwrap();
+        assert!(!is_locked());
+    }
 
     #[test]
     fn reports_free_space_of_existing_paths_only() {

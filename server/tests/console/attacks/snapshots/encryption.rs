@@ -1,6 +1,6 @@
 //! Somebody without the secret key reads the data directory, a download or a storage.
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, process::Command};
 
 use quorate_test_base::wait;
 use quorate_test_console::object_storage::new_identity;
@@ -31,7 +31,8 @@ fn plain_files(machine: &Machine) -> Vec<PathBuf> {
                 .map(|entry| entry.unwrap().path()),
         );
     }
-    files.retain(|file| fs::read(file).is_ok_and(|content| has_plain_text(&content)));
+    // The server runs in this process, so closing one of its databases here would release SQLite's locks.
+    files.retain(|file| has_plain_text(&Command::new("cat").arg(file).output().unwrap().stdout));
     files
 }
 
