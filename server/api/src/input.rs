@@ -312,6 +312,8 @@ mod tests {
                 "`with[1]` is not valid",
             ),
             (r#"{"goal":"restart","zone":"a"}"#, "takes no `zone`"),
+            (r#"{"goal":"restart","refill":[]}"#, "`restart` takes no"),
+            (r#"{"goal":"recover","refill":[]}"#, "without `dry_run`"),
             (
                 r#"{"goal":"restart","dryrun":true}"#,
                 "unknown field `dryrun`",

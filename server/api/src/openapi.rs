@@ -52,6 +52,13 @@ pub fn document() -> Value {
     restrict_to_variants::<StartMaintenanceRequest, MaintenanceTarget>(&mut schemas, "kind");
     schemas[&*SubmitChangeRequest::name()]["then"]["anyOf"] =
         json!([all_set(&["revision"]), all_set(&["fingerprint"])]);
+    schemas[&*SubmitPlanRequest::name()]["then"]["anyOf"] = json!([
+        { "properties": { "refill": { "type": "null" } } },
+        {
+            "properties": { "goal": { "const": "recover" }, "dry_run": { "const": true } },
+            "required": ["dry_run"],
+        },
+    ]);
     schemas[&*SubmitPlanRequest::name()]["then"]["not"] = json!({ "anyOf": [
         all_set(&["from", "from_snapshot"]),
         all_set(&["from", "undo"]),

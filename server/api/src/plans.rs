@@ -172,7 +172,7 @@ impl TryFrom<SubmitPlanRequest> for PlanRequest {
 
     fn try_from(mut request: SubmitPlanRequest) -> Result<Self, MalformedRequest> {
         let goal = request.take_goal()?;
-        let is_recovery_preview = request.dry_run && matches!(goal, Goal::Recover { .. });
+        let has_refill = request.refill.is_some();
         refuse_unused(
             format_args!("The goal `{}`", request.goal),
             &[
@@ -186,8 +186,12 @@ impl TryFrom<SubmitPlanRequest> for PlanRequest {
                 ("from", request.from.is_some()),
                 ("from_snapshot", request.from_snapshot.is_some()),
                 ("undo", request.undo.is_some()),
-                ("refill", request.refill.is_some() && !is_recovery_preview),
+                ("refill", has_refill && request.goal != GoalName::Recover),
             ],
+        )?;
+        refuse_unused(
+            "A request without `dry_run`",
+            &[("refill", has_refill && !request.dry_run)],
         )?;
         Ok(Self {
             goal,

@@ -32,6 +32,8 @@ REFUSALS = {
         f"/plans/{{id}}/{verb}": {"invalid", "refused"}
         for verb in ("pause", "resume", "cancel", "confirm", "claim", "approve", "deny")
     },
+    # The unit must be the one that is configured for the cluster.
+    "/clusters/{name}/installations": {"invalid"},
     # The content must be that of the snapshot.
     "/snapshots/{id}/content": {"invalid"},
     # Results that contradict themselves, and texts with invisible characters.
