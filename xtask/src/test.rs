@@ -154,6 +154,9 @@ fn run_default(workspace: &Workspace, selection: Selection, summary: &mut Summar
     ] {
         run_suite(workspace, selection, suite, summary);
     }
+    if selection.filter.is_none() {
+        summary.check("types of the journeys", journeys::check_types(workspace));
+    }
     summary.stage("Go tests and journeys", |summary| {
         run_go_and_journeys(workspace, selection, summary)
     });

@@ -24,6 +24,19 @@ pub fn playwright(workspace: &Workspace, program: &Path) -> Command {
     command
 }
 
+/// Playwright checks no types, so a mistake in a journey of the full tier would show only there.
+///
+/// # Errors
+/// If TypeScript finds an error.
+pub fn check_types(workspace: &Workspace) -> anyhow::Result<()> {
+    step::run(
+        "checking the types of the journeys",
+        Command::new("node")
+            .args(["node_modules/typescript/bin/tsc", "--noEmit"])
+            .current_dir(workspace.path("end2end")),
+    )
+}
+
 fn select(command: &mut Command, selection: Selection, database: Database) {
     database.select(command);
     command.arg("--pass-with-no-tests");
