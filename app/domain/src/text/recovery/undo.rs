@@ -40,7 +40,7 @@ fn offer_undo(ended: &Plan, text: &str, with: Vec<String>) -> NextStep {
 
 pub(crate) fn left_stopped(members: &[String]) -> NextStep {
     NextStep::manual(format!(
-        "This plan keeps {} off, also after a reboot.",
+        "Where its script has run, this plan keeps {} off, also after a reboot.",
         names(members)
     ))
 }
