@@ -129,6 +129,11 @@ class Bao(Member):
         if seal["initialized"] and seal["sealed"] and seal["type"] == "shamir":
             for key in UNSEAL_KEYS.read_text().split()[:2]:
                 seal = self.call("sys/unseal", key=key)
+            # A node that joins stays sealed for a moment. With its keys twice, it would ignore each step-down.
+            end = time.monotonic() + 10
+            while seal["sealed"] and time.monotonic() < end:
+                time.sleep(0.3)
+                seal = self.call("sys/seal-status")
         if seal["sealed"]:
             raise OSError(f"{self.host} is sealed")
 

@@ -58,6 +58,11 @@ pub trait BackendTexts {
         "errors of elections and of the disk"
     }
 
+    /// What to do about a leader that accepts a transfer and stays, if the backend has a known cause.
+    fn ignored_transfer(&self) -> Option<&'static str> {
+        None
+    }
+
     /// How to start a member that was added and has never run.
     fn start_step(
         &self,

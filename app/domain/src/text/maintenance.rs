@@ -200,7 +200,7 @@ pub fn stop_during_change() -> String {
 #[must_use]
 pub fn leadership_did_not_move(why: &str) -> String {
     format!(
-        "Leadership did not move away. {why} The others may be unable to elect a leader, so keep it running, and check their logs and the connections between them."
+        "Leadership did not move away. {why} Keep it running until you know the cause. The others may be unable to elect a leader, so check their logs and the connections between them."
     )
 }
 

@@ -441,7 +441,10 @@ impl RunningChange {
                 };
                 let moved = leadership(change, &view).unwrap_or_default();
                 let missing = wording::clause(&missing);
-                let text = format!("{how} confirmed within {time}: {missing}.{moved}");
+                let advice = change::advice_if_unmet(&change.prepared.expectation, &view)
+                    .map(|advice| format!(" {advice}"))
+                    .unwrap_or_default();
+                let text = format!("{how} confirmed within {time}: {missing}.{moved}{advice}");
                 Some(Ending::unknown(text, None))
             }
         }

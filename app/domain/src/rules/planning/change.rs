@@ -532,6 +532,17 @@ fn delay_reason(view: &ClusterView, member: &MemberView) -> Option<String> {
         .map(|issue| issue.text.clone())
 }
 
+/// What to do about a change whose time for confirmation is over, if there is a known cause.
+#[must_use]
+pub fn advice_if_unmet(expectation: &Expectation, view: &ClusterView) -> Option<&'static str> {
+    match expectation {
+        Expectation::LeaderMoved { from, .. } if from.is_some() && *from == view.leader.member => {
+            text::of_backend(view.kind).ignored_transfer()
+        }
+        _ => None,
+    }
+}
+
 fn check_leader_moved(
     view: &ClusterView,
     from: Option<&MemberId>,

@@ -56,6 +56,13 @@ impl super::BackendTexts for Openbao {
         "a changed node_id, and for an elected node that fails to become active, for example because of an audit device"
     }
 
+    /// A node that gets its keys twice while it joins runs two loops for leadership. The request goes to the idle one.
+    fn ignored_transfer(&self) -> Option<&'static str> {
+        Some(
+            "If it logs \"step-down operation already queued\" at a second try, only a restart helps: restart and unseal it by hand, while all other voters are healthy.",
+        )
+    }
+
     fn unseal_command(&self, node: CommandEndpoint<'_>, migrates: bool) -> Option<String> {
         let member = TaskMember {
             api_address: Some(node.address.to_owned()),

@@ -3,7 +3,7 @@
 use std::fs;
 
 use quorate_model::Kind;
-use quorate_test_base::tools;
+use quorate_test_base::{tools, wait};
 use quorate_test_console::console::watching::{Console, driver, issue};
 use quorate_test_support::openbao::{Cluster, Seal, Shape};
 use serde_json::{Value, json};
@@ -120,6 +120,51 @@ async fn pending_seal_migration_gets_working_command() {
     console
         .wait_for_view("n3 is unsealed", 60, is_resolved)
         .await;
+    console.running.stop().await;
+}
+
+/// A script sends the key until the node is unsealed, so a node that joins gets it twice. As the leader,
+/// that node accepts each step-down and stays.
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_that_ignores_step_down_needs_a_restart() {
+    let mut cluster = Cluster::start(shape(1, Seal::Shamir)).await;
+    for id in ["n2", "n3"] {
+        cluster.fresh(id).await;
+        let key = json!({ "key": cluster.unseal_key });
+        wait::until("unsealing", wait::seconds(60).every_ms(20), async || {
+            cluster.put(id, "sys/unseal", key.clone()).await.1["sealed"] == false
+        })
+        .await;
+    }
+    let seeds = cluster.nodes.iter().map(|node| node.api.clone()).collect();
+    let driver = driver(Kind::Openbao, seeds, &cluster.operator);
+    let console = Console::start(Kind::Openbao, driver).await;
+    let wait_until_whole = async || {
+        let is_whole = |view: &Value| view["verdict"] == "ok" && view["quorum"]["tolerates"] == 1;
+        console.wait_for_view("three voters", 90, is_whole).await;
+    };
+    let transfer = json!({ "action": "transfer" });
+    wait_until_whole().await;
+    console.done(&transfer).await;
+    wait_until_whole().await;
+    let leader = cluster.leader().await.unwrap();
+
+    let change = console.end(&console.accepted(&transfer).await).await;
+    let outcome = change["outcome"].as_str().unwrap();
+    assert!(outcome.contains("restart and unseal it"), "{outcome}");
+    let refusal = console.request_stop(&leader, json!({})).await;
+    let refusal = refusal.unwrap_err().to_string();
+    assert!(refusal.contains("restart and unseal it"), "{refusal}");
+    wait_for_log(&cluster, outcome.split('"').nth(1).unwrap()).await;
+    assert_eq!(cluster.leader().await.as_ref(), Some(&leader));
+
+    cluster.node_mut(&leader).stop().await;
+    cluster.start_unsealed(&leader).await;
+    wait::until("a grant", wait::seconds(90).every_ms(1_000), async || {
+        console.request_stop(&leader, json!({})).await.is_ok()
+    })
+    .await;
+    assert_ne!(cluster.leader().await.unwrap(), leader);
     console.running.stop().await;
 }
 
