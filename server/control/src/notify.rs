@@ -25,7 +25,7 @@ use store::NotificationTable;
 
 /// How often issues are compared with what the receivers know.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
-/// After a start, some issues take this long to be found again. Until then, none counts as ended.
+/// After a start, some issues take this long to be found again. Until then, no reported one counts as ended.
 const STARTUP: Duration = Duration::from_secs(60);
 /// First pause after a failed delivery; it doubles up to the maximum.
 const RETRY_FIRST: Duration = Duration::from_secs(2);

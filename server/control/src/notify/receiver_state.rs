@@ -126,8 +126,9 @@ impl ReceiverState {
         }
         for tracked in missing {
             // Every outage of the database ends with a start, which needs no time to know that.
-            // Requests are loaded at the start.
+            // Requests are loaded at the start. What the receiver does not know yet can start again.
             let has_ended = is_complete
+                || tracked.reported.is_none()
                 || matches!(
                     tracked.issue.issue.code,
                     IssueCode::DatabaseDown | IssueCode::ApprovalNeeded

@@ -99,11 +99,16 @@ fn changes_within_seconds_are_one_notification() {
 
 #[test]
 fn issue_of_a_moment_is_not_reported() {
-    let mut receiver = Receiver::default();
-    receiver.finds(NoLeader, Severity::Critical);
-    assert!(receiver.sent_between(0, 3_000).is_empty());
-    receiver.no_longer_finds(NoLeader);
-    assert!(receiver.sent_between(3_000, MINUTE).is_empty());
+    for is_starting in [false, true] {
+        let mut receiver = Receiver {
+            is_starting,
+            ..Receiver::default()
+        };
+        receiver.finds(NoLeader, Severity::Critical);
+        assert!(receiver.sent_between(0, 3_000).is_empty());
+        receiver.no_longer_finds(NoLeader);
+        assert!(receiver.sent_between(3_000, MINUTE).is_empty());
+    }
 }
 
 #[test]
