@@ -1,7 +1,7 @@
 //! The steps of a plan and its effect, for its preview and its page.
 
 use leptos::prelude::*;
-use quorate_model::{Plan, PlanState, PlanStep, PlanStepState, RecoveryStep, Task};
+use quorate_model::{Plan, PlanState, PlanStep, PlanStepState, Task};
 
 use super::{
     change_dialog::{before_after::before_after, command::Command},
@@ -26,15 +26,6 @@ pub fn plan_effect(plan: &Plan) -> AnyView {
     view! { {pictures} <p class="plan-lowest">{lowest}</p> }.into_any()
 }
 
-/// "Make sure that it stays off" is also done if the member runs again, in the recovered cluster.
-fn has_rejoined(plan: &Plan, step: &PlanStep) -> bool {
-    matches!(
-        (&step.task, &plan.recovery),
-        (Task::Recover { step: RecoveryStep::Retire, address: Some(address) }, Some(recovery))
-            if recovery.observed.joined.contains(address)
-    )
-}
-
 /// The list of steps. The current one has `form`, and its command while the plan waits for it: at
 /// any other time, running it is not safe. A recovery also has its later commands, which only its
 /// runbook and paper show.
@@ -56,7 +47,7 @@ pub fn plan_steps(shown: &ShownPlan, mut form: Option<AnyView>) -> AnyView {
         };
         // A rolling plan has the same details for each member. Most are about what will happen.
         let has_detail = match step.state {
-            PlanStepState::Done if step.needs_confirmation => has_rejoined(&shown.plan, step),
+            PlanStepState::Done if step.needs_confirmation => false,
             _ if is_recovery => true,
             PlanStepState::Current => true,
             PlanStepState::Pending => !explained.contains(&step.detail.as_str()),

@@ -135,23 +135,6 @@ fn unsaved_snapshot_is_shown_as_skipped() {
 }
 
 #[test]
-fn retired_member_that_has_rejoined_keeps_its_detail() {
-    const DETAIL: &str = "It has joined.";
-    for (joined, is_shown) in [("n0", true), ("n1", false)] {
-        let mut plan = recovery(PlanState::Waiting, 1);
-        plan.steps[0].detail = DETAIL.to_owned();
-        plan.steps[0].task = Task::Recover {
-            step: RecoveryStep::Retire,
-            address: Some("n0".to_owned()),
-        };
-        if let Some(recovery) = &mut plan.recovery {
-            recovery.observed.joined.insert(joined.to_owned());
-        }
-        assert_eq!(page(plan, true).contains(DETAIL), is_shown);
-    }
-}
-
-#[test]
 fn plan_survives_the_live_document() {
     let shown = ShownPlan::new(restart(PlanState::Running, 1, 3), true);
     let json = serde_json::to_value(&shown).unwrap_or_default();
