@@ -32,7 +32,7 @@ REFUSALS = {
         f"/plans/{{id}}/{verb}": {"invalid", "refused"}
         for verb in ("pause", "resume", "cancel", "confirm", "claim", "approve", "deny")
     },
-    # The unit must be the one that is configured for the cluster.
+    # Hosts and paths must be valid, and the unit must be the one that is configured for the cluster.
     "/clusters/{name}/installations": {"invalid"},
     # The content must be that of the snapshot.
     "/snapshots/{id}/content": {"invalid"},
