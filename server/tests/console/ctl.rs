@@ -103,7 +103,11 @@ impl Ctl {
     }
 
     pub async fn issue(&self, code: &str) -> Option<Value> {
-        let view = self.json(&format!("show {CLUSTER}")).await;
+        self.issue_of(CLUSTER, code).await
+    }
+
+    pub async fn issue_of(&self, cluster: &str, code: &str) -> Option<Value> {
+        let view = self.json(&format!("show {cluster}")).await;
         view["issues"]
             .as_array()
             .unwrap()

@@ -3,7 +3,8 @@
 use quorate_control::ClusterSetup;
 use quorate_model::{HostAliases, Registration};
 use quorate_simulated::SimulatedCluster;
-use quorate_test_console::console::Running;
+use quorate_test_base::wait;
+use quorate_test_console::console::{CLUSTER, Running};
 
 use crate::{ctl::Ctl, plans::with_admin};
 
@@ -47,7 +48,14 @@ async fn repeated_command_finishes_all_clusters() {
 
     let clusters = [&console.cluster, &other];
     clusters.iter().for_each(|cluster| cluster.kill("n3"));
-    ctl.advised_commands("member-unreachable").await;
+    // Each cluster has its own polls. The steps differ for a dead member, so an earlier preview
+    // would be refused as outdated.
+    for name in [CLUSTER, "two"] {
+        wait::until("n3 is unreachable", wait::DEFAULT, async || {
+            ctl.issue_of(name, "member-unreachable").await.is_some()
+        })
+        .await;
+    }
     let started = ctl.json(REPLACE).await;
     let second = started["items"][1]["id"].as_str().unwrap();
     ctl.expect(0, &format!("plan pause {second}")).await;
