@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use futures::{StreamExt as _, stream};
 use quorate::identity::TrustedProxies;
 use quorate_model::AccessRole;
+use quorate_test_base::wait;
 use quorate_test_console::console::{Form as _, Running, client};
 use reqwest::Response;
 
@@ -61,7 +62,13 @@ async fn guessing_from_owner_address_allows_known_browser_and_link() {
         assert!(browser_cookie.contains(attribute), "{browser_cookie}");
     }
     let browser_cookie = browser_cookie.split(';').next().unwrap().to_owned();
-    guesses_until_slowed(&console, owner_address).await;
+    // A shorter wait could end before the next attempt.
+    wait::until("the address has to wait long", wait::DEFAULT, async || {
+        let guess = try_sign_in(&console, "a wrong one", owner_address, "").await;
+        let seconds = guess.headers().get("retry-after");
+        seconds.is_some_and(|seconds| seconds.to_str().unwrap().parse::<u64>().unwrap() >= 3)
+    })
+    .await;
     let unknown = try_sign_in(&console, PASSWORD, owner_address, "quorate-browser=x.y").await;
     assert_eq!(unknown.status(), 429);
     let owner = try_sign_in(&console, PASSWORD, owner_address, &browser_cookie).await;

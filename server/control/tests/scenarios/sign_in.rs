@@ -207,11 +207,14 @@ async fn known_browser_is_recognized_after_restart() {
             .by_password("ada", password, browser, &peer)
             .await
     };
-    while !matches!(
-        tries("guess", None).await,
-        Err(ControlError::Throttled { .. })
-    ) {}
-    assert!(tries(PASSWORD, None).await.is_err());
+    // A shorter wait could end before the next attempt.
+    wait::until("the address has to wait long", WAIT_LIMIT, async || {
+        let guess = tries("guess", None).await;
+        matches!(guess, Err(ControlError::Throttled { seconds: 3.. }))
+    })
+    .await;
+    let unknown = tries(PASSWORD, None).await;
+    assert!(matches!(unknown, Err(ControlError::Throttled { .. })));
     assert!(tries(PASSWORD, Some(&known)).await.is_ok());
 }
 
