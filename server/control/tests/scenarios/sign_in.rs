@@ -2,7 +2,7 @@
 
 use quorate_control::{Control, ControlError, everywhere};
 use quorate_model::{
-    AccessRole, AuthMethod, Secret,
+    AccessRole, AuthMethod, Secret, Source,
     audit::{EntryKind, Outcome},
 };
 use quorate_test_base::wait;
@@ -161,23 +161,25 @@ async fn wrong_password_and_unknown_name_get_same_response() {
     );
 }
 
+/// Guesses until the throttle lasts 3 seconds. A shorter one could end before the caller's next attempt.
+async fn guess_until_throttled(control: &Control, name: &str, peer: &Source) {
+    wait::until("the address is throttled", WAIT_LIMIT, async || {
+        let guess = Secret::new("guess");
+        let result = control.sign_in.by_password(name, guess, None, peer).await;
+        matches!(
+            result.unwrap_err(),
+            ControlError::Throttled { seconds: 3.. }
+        )
+    })
+    .await;
+}
+
 #[tokio::test]
 async fn password_guessing_is_throttled_and_audited() {
     let fixture = AccountFixture::open().await;
     fixture.create_account("ada", AccessRole::Admin).await;
     let peer = source("10.66.0.1");
-    wait::for_some(
-        "the guessing client has to wait long",
-        WAIT_LIMIT,
-        async || {
-            let guess = fixture.sign_in("ada", "guess", &peer).await;
-            match guess.unwrap_err() {
-                ControlError::Throttled { seconds: 2.. } => Some(()),
-                _ => None,
-            }
-        },
-    )
-    .await;
+    guess_until_throttled(&fixture.control, "ada", &peer).await;
     let right = fixture.sign_in("ada", PASSWORD, &peer).await;
     assert!(
         matches!(right, Err(ControlError::Throttled { .. })),
@@ -207,12 +209,7 @@ async fn known_browser_is_recognized_after_restart() {
             .by_password("ada", password, browser, &peer)
             .await
     };
-    // A shorter wait could end before the next attempt.
-    wait::until("the address has to wait long", WAIT_LIMIT, async || {
-        let guess = tries("guess", None).await;
-        matches!(guess, Err(ControlError::Throttled { seconds: 3.. }))
-    })
-    .await;
+    guess_until_throttled(&control, "ada", &peer).await;
     let unknown = tries(PASSWORD, None).await;
     assert!(matches!(unknown, Err(ControlError::Throttled { .. })));
     assert!(tries(PASSWORD, Some(&known)).await.is_ok());
