@@ -55,6 +55,17 @@ pub fn short_name(host: &str) -> Option<&str> {
     host.parse::<IpAddr>().is_err().then_some(short)
 }
 
+/// `bao-4` of `bao-4.bao-internal`. The name of a machine stays whole.
+pub(crate) fn pod_or_host(host: &str) -> &str {
+    let is_service = |label: &str| {
+        label == "svc" || label.ends_with("-internal") || label.ends_with("-headless")
+    };
+    match host.split_once('.') {
+        Some((pod, rest)) if rest.split('.').any(is_service) => pod,
+        _ => host,
+    }
+}
+
 /// Whether two normalized names are equal, or one is the start of the other, as `db-14` of `db-14.example`.
 pub fn is_same_host(one: &str, other: &str) -> bool {
     let extends = |long: &str, short: &str| {
@@ -153,14 +164,7 @@ impl<'a> PeerAddress<'a> {
                 .map_or(first, |(_, rest)| rest)
                 .trim_end_matches('/');
         }
-        let host = Self::host_of(first);
-        let is_service = |label: &str| {
-            label == "svc" || label.ends_with("-internal") || label.ends_with("-headless")
-        };
-        match host.split_once('.') {
-            Some((pod, rest)) if rest.split('.').any(is_service) => pod,
-            _ => host,
-        }
+        pod_or_host(Self::host_of(first))
     }
 
     /// Only the machine itself can use this address.

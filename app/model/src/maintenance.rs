@@ -320,7 +320,7 @@ impl MaintainedMember {
     #[must_use]
     pub fn label(&self) -> &str {
         if self.id.is_generated(&self.name) {
-            &self.host
+            crate::host::pod_or_host(&self.host)
         } else {
             &self.name
         }

@@ -249,7 +249,7 @@ fn why_not_replicating(view: &ClusterView, member: &MemberView) -> String {
         reason: participation.reason.unwrap_or(Divergence::NoLeader),
         configured_address: &participation.configured_address,
         running_address: participation.running_address.as_deref(),
-        named: member.names_leader.as_ref().map(|id| view.name_of(id)),
+        named: member.names_leader.as_ref().map(|id| view.label_of(id)),
         term: member.term,
         leader_term: view.leader.term,
         is_led: view.leader.member.is_some(),
@@ -416,7 +416,7 @@ impl Checks<'_> {
         }
         let meanwhile = projected_quorum::during_absence(self.view, id);
         if !meanwhile.holds() {
-            let text = text::quorum_lost_meanwhile(&member.name, &meanwhile);
+            let text = text::quorum_lost_meanwhile(member.label(), &meanwhile);
             if self.view.quorum.voters < 3 && self.is_space_needed() {
                 self.warn(ReasonCode::QuorumWouldBeLost, text)
             } else {
@@ -429,7 +429,7 @@ impl Checks<'_> {
             text::majority_holds_meanwhile(&meanwhile),
         );
         if self.view.is_led_by(id) {
-            self.warn(ReasonCode::LeaderLast, text::leader_last(&member.name));
+            self.warn(ReasonCode::LeaderLast, text::leader_last(member.label()));
         }
     }
 

@@ -318,7 +318,7 @@ pub fn quorum_loss(view: &ClusterView) -> String {
         .members
         .iter()
         .filter(|member| member.votes() && !member.answering);
-    let names: Vec<&str> = silent.map(|member| member.name.as_str()).collect();
+    let names: Vec<&str> = silent.map(|member| member.label()).collect();
     match names.as_slice() {
         [] => view.sentence.clone(),
         [only] => format!("{only} is unavailable"),

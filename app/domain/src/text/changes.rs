@@ -132,7 +132,7 @@ pub fn waiting(view: &ClusterView, action: &Action, timeout_ms: u64) -> String {
         } => {
             format!(
                 "until a majority confirms {} as the leader",
-                view.name_of(member)
+                view.label_of(member)
             )
         }
         Action::Transfer { member: None } => "until a majority confirms another leader".to_owned(),
@@ -143,7 +143,7 @@ pub fn waiting(view: &ClusterView, action: &Action, timeout_ms: u64) -> String {
         Action::Defragment { member } => {
             format!(
                 "until it is done and {} responds again",
-                view.name_of(member)
+                view.label_of(member)
             )
         }
         Action::CheckIntegrity => "until the leader reports the end of the check".to_owned(),
@@ -203,7 +203,7 @@ pub fn notes(view: &ClusterView, action: &Action, may_choose: bool) -> Vec<Strin
         Action::Defragment { member } => vec![
             format!(
                 "{} does not respond while this runs, usually a few seconds per gigabyte.",
-                view.name_of(member)
+                view.label_of(member)
             ),
             "Defragment one member at a time, the leader last. This frees only the space that compaction has released."
                 .to_owned(),
@@ -221,7 +221,7 @@ pub(super) fn start_before_adding(address: &str) -> String {
 
 /// `new_id` ends the last sentence. It is empty if the member may return with its ID.
 pub(super) fn removed(view: &ClusterView, member: &MemberId, new_id: &str) -> Vec<String> {
-    let name = view.name_of(member);
+    let name = view.label_of(member);
     vec![
         format!("Afterwards, stop the process of {name} and delete its data."),
         format!("To add it again later, empty its data directory first{new_id}."),

@@ -56,7 +56,7 @@ pub fn needs_all_voters(backend: &str, away: &MemberView) -> String {
 /// What to do about a voter that does not count, in a cluster that has a leader.
 fn bring_back(voter: &MemberView) -> String {
     use ResponseStatus::{Refused, Timeout};
-    let name = &voter.name;
+    let name = voter.label();
     match (voter.state, voter.response) {
         _ if voter.maintenance.is_some() => format!("End the maintenance of {name} first."),
         (MemberState::Unreachable, None | Some(Refused | Timeout)) => {
@@ -138,7 +138,7 @@ pub fn majority_untouched(quorum: &Quorum) -> String {
 /// Why a member cannot be judged.
 #[must_use]
 pub fn not_taking_part(member: &MemberView) -> String {
-    let name = &member.name;
+    let name = member.label();
     match member.state {
         MemberState::Sealed => format!("{name} is sealed."),
         MemberState::NotStarted => format!("{name} is not part of the cluster yet."),

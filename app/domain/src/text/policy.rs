@@ -11,7 +11,7 @@ fn names(members: &[&MemberId], view: &ClusterView) -> String {
     listed(
         &members
             .iter()
-            .map(|id| view.name_of(id))
+            .map(|id| view.label_of(id))
             .collect::<Vec<_>>(),
     )
 }
@@ -41,7 +41,7 @@ pub(crate) fn policy_aim(shape: &Reshape, view: &ClusterView) -> String {
 
 /// The aim while it is unknown which learner takes over.
 pub(crate) fn policy_replacement(failed: &MemberId, view: &ClusterView) -> String {
-    format!("replace {}", view.name_of(failed))
+    format!("replace {}", view.label_of(failed))
 }
 
 pub(crate) fn policy_title(shape: &Reshape, view: &ClusterView) -> String {

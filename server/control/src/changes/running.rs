@@ -476,8 +476,8 @@ fn leadership(change: &Change, view: &ClusterView) -> Option<String> {
     let now = view.leader.member.as_ref()?;
     let transfer = matches!(change.prepared.expectation, Expectation::LeaderMoved { .. });
     (before != now && !transfer).then(|| {
-        let before = view.name_of(before);
-        let now = view.name_of(now);
+        let before = view.label_of(before);
+        let now = view.label_of(now);
         format!(" Leadership has moved from {before} to {now} since the decision.")
     })
 }
@@ -531,14 +531,14 @@ fn describe_result(change: &Change, view: &ClusterView) -> String {
             }
         }
         Expectation::LeaderMoved { .. } => match &view.leader.member {
-            Some(leader) => format!("{} is now the leader.", view.name_of(leader)),
+            Some(leader) => format!("{} is now the leader.", view.label_of(leader)),
             None => "There is no confirmed leader.".to_owned(),
         },
         Expectation::Receipt => {
             "The cluster does not show whether a snapshot was taken.".to_owned()
         }
         Expectation::MemberAnswers { member } => {
-            format!("{} responds.", view.name_of(member))
+            format!("{} responds.", view.label_of(member))
         }
         Expectation::Response => "It is done, and was checked.".to_owned(),
         Expectation::NoAlarm => issue_or(IssueCode::BackendAlarm, "No alarm is raised."),

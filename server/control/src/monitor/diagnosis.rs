@@ -257,7 +257,7 @@ fn member_line(member: &MemberView) -> Diagnosis {
     Diagnosis {
         ok: true,
         code: "member-reached".to_owned(),
-        text: format!("{} responds.", member.name),
+        text: format!("{} responds.", member.label()),
         hint: None,
         seed: None,
     }

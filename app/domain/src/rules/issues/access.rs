@@ -195,7 +195,7 @@ pub(super) fn issue_about(
     describe: impl FnOnce(&[&str]) -> Statement,
 ) -> Issue {
     let name = |node: &&'_ NodeReport| match status.member(&node.id) {
-        Some(member) => member.member.name.clone(),
+        Some(member) => member.member.label().to_owned(),
         None => node.asked.clone().unwrap_or_else(|| node.id.to_string()),
     };
     let names: Vec<String> = nodes.iter().map(name).collect();

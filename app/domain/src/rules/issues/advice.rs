@@ -32,7 +32,7 @@ pub(super) fn reach(member: &MemberStatus<'_>) -> Vec<NextStep> {
     let address = member.report.and_then(|report| report.asked.as_deref());
     let address = address.unwrap_or("its API address");
     vec![NextStep::manual(text::open_path(
-        &member.member.name,
+        member.member.label(),
         address,
     ))]
 }
@@ -40,9 +40,9 @@ pub(super) fn reach(member: &MemberStatus<'_>) -> Vec<NextStep> {
 /// How to replace a voter that is gone. Removing it first works on every backend, and etcd accepts
 /// no new member while a voter is away.
 pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) -> Vec<NextStep> {
-    let name = &missing.member.name;
+    let name = missing.member.label();
     let bring_back = NextStep::manual(if missing.has_timed_out() {
-        text::check_timeouts(&[name.as_str()])
+        text::check_timeouts(&[name])
     } else {
         text::start_again(name)
     });
@@ -142,7 +142,7 @@ pub(super) fn correct_raft_address(
     let remove = Action::Remove {
         member: member.member.id.clone(),
     };
-    let name = &member.member.name;
+    let name = member.member.label();
     vec![
         NextStep::change(text::remove(name), remove),
         NextStep::manual(text::set_raft_address(name)),
@@ -152,7 +152,7 @@ pub(super) fn correct_raft_address(
 
 /// How to bring back a member that runs without taking part.
 pub(super) fn reconnect(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Vec<NextStep> {
-    let name = &member.member.name;
+    let name = member.member.label();
     let participation = &member.participation;
     let address = &participation.configured_address;
     if let Some(running) = &participation.running_address
@@ -255,7 +255,7 @@ pub(super) fn relieve_disk(status: &ClusterStatus<'_>, member: &MemberStatus<'_>
         move_leadership(status, text::move_from_slow_disk()).filter(|_| leads && has_fast_voter);
     transfer
         .into_iter()
-        .chain([NextStep::manual(text::speed_up_disk(&member.member.name))])
+        .chain([NextStep::manual(text::speed_up_disk(member.member.label()))])
         .collect()
 }
 
@@ -316,7 +316,7 @@ pub(super) fn free_space(status: &ClusterStatus<'_>) -> Vec<NextStep> {
     };
     if large.iter().all(only_lacks_quota) {
         let raise =
-            |(member, _): &(&MemberStatus<'_>, _)| text::raise_quota(&member.member.name, quota);
+            |(member, _): &(&MemberStatus<'_>, _)| text::raise_quota(member.member.label(), quota);
         return large.iter().map(raise).map(NextStep::manual).collect();
     }
     let leads =
@@ -343,7 +343,7 @@ pub(super) fn free_space(status: &ClusterStatus<'_>) -> Vec<NextStep> {
             member: member.member.id.clone(),
         };
         steps.push(NextStep::change(
-            text::defragment(&member.member.name),
+            text::defragment(member.member.label()),
             defragment,
         ));
     }
@@ -359,7 +359,7 @@ pub(super) fn remove_full_learners(status: &ClusterStatus<'_>) -> Vec<NextStep> 
     let remove = |learner: &MemberStatus<'_>| {
         let member = learner.member.id.clone();
         NextStep::change(
-            text::remove_full_learner(&learner.member.name),
+            text::remove_full_learner(learner.member.label()),
             Action::Remove { member },
         )
     };
@@ -399,7 +399,10 @@ pub(super) fn replace_damaged(
         let remove = Action::Remove {
             member: member.id.clone(),
         };
-        steps.push(NextStep::change(text::remove_damaged(&member.name), remove));
+        steps.push(NextStep::change(
+            text::remove_damaged(member.label()),
+            remove,
+        ));
     }
     steps.push(then_add_again(status));
     steps
@@ -422,11 +425,16 @@ pub(super) fn restore_tolerance(status: &ClusterStatus<'_>) -> Vec<NextStep> {
         let promote = Action::Promote {
             member: ready.member.id.clone(),
         };
-        return vec![NextStep::change(text::promote(&ready.member.name), promote)];
+        return vec![NextStep::change(
+            text::promote(ready.member.label()),
+            promote,
+        )];
     }
     match learners.next() {
         Some(missing) if missing.state == MemberState::Unreachable => replace(status, missing),
-        Some(learner) => vec![NextStep::manual(text::promote_later(&learner.member.name))],
+        Some(learner) => vec![NextStep::manual(text::promote_later(
+            learner.member.label(),
+        ))],
         None => vec![add_learner(status)],
     }
 }

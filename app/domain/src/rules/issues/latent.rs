@@ -83,13 +83,13 @@ fn unreachable_address(status: &ClusterStatus<'_>, subject: &MemberStatus<'_>) -
         command: super::advice::leader_endpoint(status).and_then(|leader| {
             text::of_backend(status.observation.kind).raft_address_command(leader, &member.id)
         }),
-        ..NextStep::manual(text::update_raft_address(&member.name))
+        ..NextStep::manual(text::update_raft_address(member.label()))
     };
-    let mut statement = text::raft_address_unreachable(&member.name, &member.address, update);
+    let mut statement = text::raft_address_unreachable(member.label(), &member.address, update);
     if let Some(JoinObstacle::WrongCertificate(names)) =
         crate::rules::issues::member::noted_join_obstacle(status, subject)
     {
-        let cause = text::wrong_peer_certificate(&member.name, &member.address, names);
+        let cause = text::wrong_peer_certificate(member.label(), &member.address, names);
         statement.text = format!("{} {}", statement.text, cause.text);
         statement.next_steps.splice(..0, cause.next_steps);
     }
@@ -127,7 +127,7 @@ fn mixed_products(status: &ClusterStatus<'_>) -> Option<Issue> {
         .iter()
         .filter(|member| product(member) == Some(other));
     let (names, ids): (Vec<&str>, Vec<MemberId>) = differing
-        .map(|subject| (subject.member.name.as_str(), subject.member.id.clone()))
+        .map(|subject| (subject.member.label(), subject.member.id.clone()))
         .unzip();
     let statement = text::products_differ(&names, other, leading);
     let found = issue(

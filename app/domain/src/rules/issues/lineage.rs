@@ -18,7 +18,7 @@ pub(super) fn lineage_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>)
         let symptoms = [IssueCode::TwoClusters, IssueCode::MemberMisread];
         let id = Some(&member.member.id);
         found.retain(|issue| issue.member.as_ref() != id && !symptoms.contains(&issue.code));
-        let statement = text::own_cluster(&member.member.name, advice::dissolve(status, member));
+        let statement = text::own_cluster(member.member.label(), advice::dissolve(status, member));
         let split = issue(
             status,
             IssueCode::ClusterSplit,
@@ -177,8 +177,5 @@ fn running_former_voters<'a>(
 }
 
 fn names<'a>(members: impl IntoIterator<Item = &'a Member>) -> Vec<&'a str> {
-    members
-        .into_iter()
-        .map(|member| member.name.as_str())
-        .collect()
+    members.into_iter().map(|member| member.label()).collect()
 }

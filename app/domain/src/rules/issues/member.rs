@@ -277,7 +277,7 @@ fn pending_role_issue(
     };
     let leads = status.leader.member.as_ref() == Some(&member.member.id);
     let backend = text::backend(status.observation);
-    let name = &member.member.name;
+    let name = member.member.label();
     let mut statement = text::role_change_issue(name, wanted.votes(), leads, &backend);
     // No other member could take over, for example after the recovery of a learner.
     if member.member.role.votes() && status.quorum.voters == 1 {
@@ -397,7 +397,7 @@ fn unreached_new_member(
         Answer::NotAsked => IssueCode::MemberUnconfirmed,
         _ => return None,
     };
-    let name = &member.member.name;
+    let name = member.member.label();
     let address = &member.member.address;
     let mut steps = vec![
         NextStep::manual(text::check_connection(name, address)),

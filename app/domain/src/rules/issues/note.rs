@@ -17,11 +17,20 @@ const CREDENTIAL_SOON_MS: u64 = 24 * 3_600_000;
 pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut Vec<Issue>) {
     let cluster_issue = |code, severity, statement| issue(status, code, None, severity, statement);
     let new_issue = match note {
-        Note::PlainHttp { address } => cluster_issue(
-            IssueCode::PlainHttp,
-            Severity::Warning,
-            text::plain_http(address),
-        ),
+        Note::PlainHttp { address } => {
+            // One issue for the cluster, with the same address whichever member responds first.
+            let is_before = |other: &Note| matches!(other, Note::PlainHttp { address: other } if other < address);
+            if status.observation.notes.iter().any(is_before)
+                || found.iter().any(|issue| issue.code == IssueCode::PlainHttp)
+            {
+                return;
+            }
+            cluster_issue(
+                IssueCode::PlainHttp,
+                Severity::Warning,
+                text::plain_http(address),
+            )
+        }
         Note::NoAuthentication => cluster_issue(
             IssueCode::NoAuthentication,
             Severity::Warning,
@@ -50,7 +59,7 @@ pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut V
             // A member that does not replicate keeps its old membership.
             let members = members.iter().filter_map(|id| status.member(id));
             for member in members.filter(|member| member.participation.counts) {
-                let statement = text::views_differ(&member.member.name);
+                let statement = text::views_differ(member.member.label());
                 found.push(issue(
                     status,
                     IssueCode::ViewsDiffer,
@@ -136,7 +145,7 @@ pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut V
             let Some(member) = status.member(member) else {
                 return;
             };
-            let name = &member.member.name;
+            let name = member.member.label();
             issue(
                 status,
                 IssueCode::RemovalScheduled,
@@ -162,7 +171,7 @@ pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut V
             let Some(member) = status.member(member).filter(|_| status.members.len() > 1) else {
                 return;
             };
-            let statement = text::forces_new_cluster(&member.member.name);
+            let statement = text::forces_new_cluster(member.member.label());
             issue(
                 status,
                 IssueCode::CannotRestart,
@@ -225,7 +234,7 @@ pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut V
                 Some(member),
                 Severity::Warning,
                 text::maybe_no_member(
-                    &member.member.name,
+                    member.member.label(),
                     advice::confirm_membership(&member.member.address),
                 ),
             )
@@ -266,11 +275,11 @@ fn unhealthy_members(
     let mut steps = Vec::new();
     let mut is_trailing = false;
     for member in unexplained.filter_map(|id| Some(status.member(id)?.member)) {
-        names.push(member.name.as_str());
+        names.push(member.label());
         if trailing.contains(&member.id) {
             is_trailing = true;
         } else {
-            let check = text::check_connection(&member.name, &member.address);
+            let check = text::check_connection(member.label(), &member.address);
             steps.push(NextStep::manual(check));
         }
     }

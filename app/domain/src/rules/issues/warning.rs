@@ -61,7 +61,7 @@ fn store_size(status: &ClusterStatus<'_>) -> Option<Issue> {
         _ => Severity::Warning,
     };
     let statement =
-        text::store_nearly_full(&fullest.member.name, percent, advice::free_space(status));
+        text::store_nearly_full(fullest.member.label(), percent, advice::free_space(status));
     Some(issue(
         status,
         IssueCode::StoreNearlyFull,
@@ -140,7 +140,7 @@ fn versions(status: &ClusterStatus<'_>) -> Option<Issue> {
     for member in &status.members {
         if let Some(version) = member.says().and_then(|says| says.version.clone()) {
             let names = versions.entry(version).or_default();
-            names.push(&member.member.name);
+            names.push(member.member.label());
         }
     }
     let versions: Vec<(String, Vec<&str>)> = versions.into_iter().collect();
@@ -198,7 +198,7 @@ fn local_addresses(status: &ClusterStatus<'_>) -> Vec<Issue> {
                 Some(member),
                 Severity::Warning,
                 text::local_raft_address(
-                    &member.member.name,
+                    member.member.label(),
                     &member.member.address,
                     advice::correct_raft_address(status, member),
                 ),
@@ -208,7 +208,7 @@ fn local_addresses(status: &ClusterStatus<'_>) -> Vec<Issue> {
 }
 
 fn names<'a>(members: impl Iterator<Item = &'a MemberStatus<'a>>) -> Vec<&'a str> {
-    members.map(|member| member.member.name.as_str()).collect()
+    members.map(|member| member.member.label()).collect()
 }
 
 #[cfg(test)]

@@ -95,7 +95,7 @@ impl<'a> ClusterStatus<'a> {
                 .map(|member| status.member_status(member))
                 .collect();
             status.members.sort_by_cached_key(|status| {
-                (natural_key(&status.member.name), status.member.id.clone())
+                (natural_key(status.member.label()), status.member.id.clone())
             });
             status.quorum = status.quorum_of(membership);
             if status.lacks_leader() {
@@ -173,7 +173,7 @@ impl<'a> ClusterStatus<'a> {
     /// The display name of a member.
     pub(crate) fn name<'n>(&'n self, id: &'n MemberId) -> &'n str {
         self.member(id)
-            .map_or(id.as_str(), |status| status.member.name.as_str())
+            .map_or(id.as_str(), |status| status.member.label())
     }
 
     /// Why a running member does not take part, as the end of a sentence.

@@ -330,7 +330,7 @@ pub fn met(expectation: &Expectation, view: &ClusterView) -> Result<(), String> 
             role,
         } => check_role(view, member.as_ref(), address.as_deref(), *role),
         Expectation::MemberGone { member } => match view.member(member) {
-            Some(member) => Err(text::waits_for_removal(&member.name)),
+            Some(member) => Err(text::waits_for_removal(member.label())),
             None => Ok(()),
         },
         Expectation::LeaderMoved { from, to } => {
@@ -339,7 +339,7 @@ pub fn met(expectation: &Expectation, view: &ClusterView) -> Result<(), String> 
         Expectation::Receipt | Expectation::Response => Ok(()),
         Expectation::MemberAnswers { member } => match view.member(member) {
             Some(member) if member.answering => Ok(()),
-            Some(member) => Err(text::waits_for_answer(&member.name)),
+            Some(member) => Err(text::waits_for_answer(member.label())),
             None => Err(text::waits_for_member(member.as_str())),
         },
         Expectation::NoAlarm => is_gone(IssueCode::BackendAlarm),
@@ -370,7 +370,7 @@ pub fn progress(
         };
         match unidentified_member(before, view) {
             Some(member) if is_unreached(view, member) => unreached(member),
-            Some(member) => text::waits_for_api_address(&member.name),
+            Some(member) => text::waits_for_api_address(member.label()),
             None => missing,
         }
     })
@@ -460,7 +460,7 @@ fn is_unreached(view: &ClusterView, member: &MemberView) -> bool {
 }
 
 fn unreached(member: &MemberView) -> String {
-    text::joined_but_unreached(&member.name, &member.address)
+    text::joined_but_unreached(member.label(), &member.address)
 }
 
 fn require_reliable_view(view: &ClusterView) -> Result<(), String> {
@@ -494,11 +494,11 @@ fn check_role(
         (true, None) if address.is_some() && is_unreached(view, member) => Err(unreached(member)),
         (true, None) => Ok(()),
         (false, None) if address.is_some() => Err(text::joined_with_other_role(
-            &member.name,
+            member.label(),
             member.role,
             role,
         )),
-        (false, None) => Err(text::waits_for_role(&member.name, member.role)),
+        (false, None) => Err(text::waits_for_role(member.label(), member.role)),
         (false, Some(_)) | (true, Some(_)) => Err(text::waits_for_role_change(
             view.backend(),
             delay_reason(view, member).as_deref(),
@@ -523,7 +523,7 @@ fn find_member<'a>(
 /// Why a backend may delay a role change that it has accepted, as far as the view shows it.
 fn delay_reason(view: &ClusterView, member: &MemberView) -> Option<String> {
     if view.is_led_by(&member.id) {
-        return Some(text::role_change_waits_for_transfer(&member.name));
+        return Some(text::role_change_waits_for_transfer(member.label()));
     }
     if !member.answering {
         return Some(text::not_taking_part(member));
@@ -552,12 +552,13 @@ fn check_leader_moved(
         return Err(text::waits_for_new_leader());
     };
     if from == Some(leader) {
-        return Err(text::leader_did_not_move(view.name_of(leader)));
+        return Err(text::leader_did_not_move(view.label_of(leader)));
     }
     match to {
-        Some(to) if to != leader => {
-            Err(text::another_leads(view.name_of(leader), view.name_of(to)))
-        }
+        Some(to) if to != leader => Err(text::another_leads(
+            view.label_of(leader),
+            view.label_of(to),
+        )),
         _ => Ok(()),
     }
 }

@@ -64,7 +64,7 @@ impl Checks<'_> {
             .next()
             .filter(|_| rules.learners == Learners::OneAtATime)
         {
-            let text = text::learner_limit(backend, &learner.name);
+            let text = text::learner_limit(backend, learner.label());
             self.warn(ReasonCode::LearnerLimit, text);
         }
         if rules.ids == MemberIds::ChosenByNode {
@@ -125,7 +125,7 @@ impl Checks<'_> {
             .find(|member| member.votes() && is_local(&member.address))
             && let Some(repair) = text::of_backend(view.kind).local_address_repair(voter)
         {
-            let issue = text::local_raft_address(&voter.name, &voter.address, Vec::new()).text;
+            let issue = text::local_raft_address(voter.label(), &voter.address, Vec::new()).text;
             self.refuse(ReasonCode::LocalRaftAddress, format!("{issue} {repair}"));
         }
     }
@@ -162,7 +162,7 @@ impl Checks<'_> {
         };
         if member.votes() {
             if !self.cancels_pending_role(member, Role::Voter) {
-                let text = text::already_in_role(&member.name, Role::Voter);
+                let text = text::already_in_role(member.label(), Role::Voter);
                 self.refuse(ReasonCode::AlreadyVoter, text);
             }
             return;
@@ -179,7 +179,7 @@ impl Checks<'_> {
         };
         if !member.votes() {
             if !self.cancels_pending_role(member, Role::Learner) {
-                let text = text::already_in_role(&member.name, Role::Learner);
+                let text = text::already_in_role(member.label(), Role::Learner);
                 self.refuse(ReasonCode::AlreadyLearner, text);
             }
             return;
@@ -189,7 +189,7 @@ impl Checks<'_> {
         self.check_removal_before_add(member);
         // Backends accept this last step towards a single voter without a warning.
         if self.view.quorum.voters == 2 {
-            self.refuse(ReasonCode::LastVoter, text::one_voter_left(&member.name));
+            self.refuse(ReasonCode::LastVoter, text::one_voter_left(member.label()));
         }
         self.check_voter_change();
     }
@@ -199,7 +199,7 @@ impl Checks<'_> {
             return;
         };
         if !member.answering {
-            let text = text::removes_silent_member(&member.name);
+            let text = text::removes_silent_member(member.label());
             self.warn(ReasonCode::RemovesSilentMember, text);
         }
         if member.votes() {
@@ -225,7 +225,7 @@ impl Checks<'_> {
         };
         self.warn(
             ReasonCode::RoleChangePending,
-            text::cancels_role_change(&member.name, wanted),
+            text::cancels_role_change(member.label(), wanted),
         );
         true
     }
@@ -239,17 +239,17 @@ impl Checks<'_> {
                 continue;
             };
             if other.id != member.id {
-                let text = text::other_role_change_is_pending(&other.name, wanted);
+                let text = text::other_role_change_is_pending(other.label(), wanted);
                 self.refuse(ReasonCode::RoleChangePending, text);
             } else if !removing {
-                let text = text::role_change_is_pending(&other.name, wanted, view.backend());
+                let text = text::role_change_is_pending(other.label(), wanted, view.backend());
                 self.refuse(ReasonCode::RoleChangePending, text);
             }
         }
     }
 
     fn check_learner_in_sync(&mut self, member: &MemberView) {
-        let name = &member.name;
+        let name = member.label();
         let limit = self.view.thresholds.lag_promote;
         if member.state == MemberState::Unconfirmed {
             self.refuse(ReasonCode::MemberUnconfirmed, text::not_taking_part(member));
@@ -288,10 +288,10 @@ impl Checks<'_> {
         }
         let backend = self.view.backend();
         if member.votes() && !member.answering {
-            let text = text::silent_member_cannot_rejoin(backend, &member.name);
+            let text = text::silent_member_cannot_rejoin(backend, member.label());
             self.refuse(ReasonCode::MemberNotSeen, text);
         }
-        let text = text::removed_then_added(backend, &member.name);
+        let text = text::removed_then_added(backend, member.label());
         self.warn(ReasonCode::RemovedThenAdded, text);
     }
 
@@ -304,9 +304,9 @@ impl Checks<'_> {
             });
         if view.is_led_by(&member.id) {
             if must_leave {
-                self.warn(ReasonCode::IsLeader, text::removes_leader(&member.name));
+                self.warn(ReasonCode::IsLeader, text::removes_leader(member.label()));
             } else {
-                self.refuse(ReasonCode::IsLeader, text::transfer_first(&member.name));
+                self.refuse(ReasonCode::IsLeader, text::transfer_first(member.label()));
             }
         }
         // Removing a dead or an unsafe voter is the way out of such a state.
@@ -316,11 +316,11 @@ impl Checks<'_> {
             && is_relied_on
             && !projected_quorum::keeps_safe_majority(view, self.action)
         {
-            let text = text::majority_would_be_unsafe(&other.name);
+            let text = text::majority_would_be_unsafe(other.label());
             self.refuse(ReasonCode::QuorumWouldBeLost, text);
         }
         if view.quorum.voters <= 1 {
-            self.refuse(ReasonCode::LastVoter, text::last_voter(&member.name));
+            self.refuse(ReasonCode::LastVoter, text::last_voter(member.label()));
         }
         let Some(zone) = &member.zone else { return };
         let mut others_in_zone = view
@@ -335,7 +335,7 @@ impl Checks<'_> {
                 .is_some_and(|elsewhere| elsewhere != zone)
         });
         if zones_matter && others_in_zone.next().is_none() && !self.is_repair() {
-            let text = text::last_of_zone(&member.name, zone);
+            let text = text::last_of_zone(member.label(), zone);
             self.warn(ReasonCode::LastVoterOfZone, text);
         }
     }
@@ -413,7 +413,7 @@ impl Checks<'_> {
         };
         let unproven = required_voters(self.view, self.action);
         let unproven = unproven.iter().filter(|id| !proven.contains(id));
-        let names: Vec<&str> = unproven.map(|id| self.view.name_of(id)).collect();
+        let names: Vec<&str> = unproven.map(|id| self.view.label_of(id)).collect();
         let is_refused = match self.action {
             // A transfer does not change the voters, so only the target had to be proven.
             Action::Transfer {
@@ -439,12 +439,12 @@ impl Checks<'_> {
             self.push(
                 level,
                 ReasonCode::InMaintenance,
-                text::counts_as_stopped(&member.name),
+                text::counts_as_stopped(member.label()),
             );
         }
         let others = projected_quorum::non_replicating_voters(view);
         for member in others.filter(|member| gone != Some(&member.id)) {
-            let text = text::not_replicating(&member.name, &why_not_replicating(view, member));
+            let text = text::not_replicating(member.label(), &why_not_replicating(view, member));
             self.push(level, ReasonCode::MemberNotReplicating, text);
         }
     }

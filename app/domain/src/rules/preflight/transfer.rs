@@ -43,7 +43,7 @@ impl Checks<'_> {
         let Some(member) = self.find_member(id) else {
             return;
         };
-        let name = &member.name;
+        let name = member.label();
         if self.view.is_led_by(id) {
             self.refuse(ReasonCode::TargetIsLeader, text::target_is_leader(name));
             return;
@@ -74,9 +74,9 @@ impl Checks<'_> {
             self.refuse(
                 ReasonCode::LinkDown,
                 text::target_not_connected(
-                    view.name_of(link.from),
-                    view.name_of(link.to),
-                    view.name_of(id),
+                    view.label_of(link.from),
+                    view.label_of(link.to),
+                    view.label_of(id),
                 ),
             );
         }
@@ -97,13 +97,13 @@ impl Checks<'_> {
         {
             self.refuse(
                 ReasonCode::OpenIssue,
-                text::target_has_slow_disk(&target.name, &faster.name),
+                text::target_has_slow_disk(target.label(), faster.label()),
             );
         }
     }
 
     fn check_target_in_sync(&mut self, member: &MemberView) {
-        let name = &member.name;
+        let name = member.label();
         let limit = self.view.thresholds.lag_promote;
         match member.lag {
             None => self.refuse(ReasonCode::LagUnknown, text::lag_unknown(name)),
@@ -190,7 +190,7 @@ impl Checks<'_> {
         };
         self.warn(
             ReasonCode::RoleChangePending,
-            text::role_change_follows_transfer(&leader.name),
+            text::role_change_follows_transfer(leader.label()),
         );
         let after = projected_quorum::without_vote(view, &leader.id);
         if !after.holds() {

@@ -112,7 +112,7 @@ pub fn cluster_split(sides: &[&LeadingNode]) -> Statement {
         let index = side
             .index
             .map(|index| format!(", at index {}", grouped(index)));
-        let name = &side.member.name;
+        let name = side.member.label();
         let address = &side.address;
         format!(
             "{name} at {address} leads {voters}{}",

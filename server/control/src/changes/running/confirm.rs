@@ -69,7 +69,7 @@ impl RunningChange {
     ) -> Option<Vec<MemberId>> {
         // The other voters do not count, and waiting for them would use up the whole time.
         voters.retain(|id| view.member(id).is_some_and(MemberView::takes_part));
-        let names: Vec<&str> = voters.iter().map(|id| view.name_of(id)).collect();
+        let names: Vec<&str> = voters.iter().map(|id| view.label_of(id)).collect();
         if !names.is_empty() {
             let waiting = wording::waits_for_replication(&names);
             self.edit(|change| change.waiting_for = Some(waiting));

@@ -242,7 +242,10 @@ async fn describe_current_state(changes: &Changes, intent: &Entry) -> String {
     match view.members.iter().find(|member| member.id == *id) {
         Some(member) => {
             let role = wording::role(member.role);
-            format!("{what} Current state: {} is {role}; {leader}.", member.name)
+            format!(
+                "{what} Current state: {} is {role}; {leader}.",
+                member.label()
+            )
         }
         None => format!("{what} Current state: {id} is not a member; {leader}."),
     }

@@ -264,3 +264,17 @@ fn named_leader_without_a_claim_points_to_the_log() {
     let hint = found.hint.as_deref().unwrap_or_default();
     assert!(hint.contains("Check the log"), "{hint}");
 }
+
+#[test]
+fn plain_http_is_one_issue() {
+    let notes = ["n2", "n1", "n3", "n1"].map(|host| Note::PlainHttp {
+        address: format!("http://{host}"),
+    });
+    let cluster = notes
+        .into_iter()
+        .fold(TestCluster::voters(3), TestCluster::note);
+    let mut issues = cluster.view().issues;
+    issues.retain(|issue| issue.code == IssueCode::PlainHttp);
+    assert_eq!(issues.len(), 1);
+    assert!(issues[0].text.starts_with("http://n1 "));
+}

@@ -440,7 +440,7 @@ impl<'a> Needs<'a> {
             .absent()
             .min_by_key(|member| (self.due_at(member).is_none(), self.due_at(member)));
         let delay = match first.map(|member| (member, self.due_at(member))) {
-            Some((voter, None)) => Delay::Unconfirmed(voter.name.clone()),
+            Some((voter, None)) => Delay::Unconfirmed(voter.label().to_owned()),
             Some((_, Some(at))) if at > self.now => Delay::MayReturn(at),
             None if !self.lacks_voters() => return None,
             Some(_) | None => Delay::NoLearner,
