@@ -12,6 +12,7 @@ mod raftadmin;
 pub mod recognition;
 mod reloading;
 pub mod snapshot;
+pub mod stateful_set;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 

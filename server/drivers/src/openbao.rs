@@ -133,6 +133,7 @@ impl Openbao {
         NodeClient {
             client: &self.client,
             token: &self.token,
+            cluster: &self.cluster,
             url,
             wait,
         }

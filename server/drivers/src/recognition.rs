@@ -9,7 +9,7 @@ use std::{
 use quorate_model::{Kind, Secret};
 use rustls::{
     client::verify_server_name,
-    pki_types::{CertificateDer, ServerName},
+    pki_types::{CertificateDer, ServerName, pem::PemObject as _},
     server::ParsedCertificate,
 };
 use tokio::{net::TcpStream, time::timeout};
@@ -39,6 +39,17 @@ pub struct Transport {
     /// Only the certificate is sent; the key stays here.
     pub client_pem: Option<Secret>,
     pub resolver: Option<SocketAddr>,
+}
+
+impl Transport {
+    /// The common name of the first authority.
+    #[must_use]
+    pub fn authority_name(&self) -> Option<String> {
+        let der = CertificateDer::from_pem_slice(self.ca_pem.as_deref()?).ok()?;
+        let (_, certificate) = X509Certificate::from_der(&der).ok()?;
+        let name = certificate.subject().iter_common_name().next()?;
+        Some(name.as_str().ok()?.to_owned())
+    }
 }
 
 /// The backend at an address.

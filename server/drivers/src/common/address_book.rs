@@ -8,7 +8,7 @@ use quorate_model::{Member, MemberId, Membership};
 use url::Url;
 
 use super::recent::Recent;
-use crate::{ConnectError, ConnectionSettings, http};
+use crate::{ConnectError, ConnectionSettings, http, stateful_set::Pod};
 
 /// How many members with reported addresses are stored. Some clusters also report former members.
 const MOST: usize = 1_000;
@@ -259,10 +259,14 @@ impl AddressBook {
         }
         // Until the address of a member is known.
         let remembered = self.remembered.iter().filter(|_| targets.is_empty());
-        let remembered: Vec<&Url> = remembered.collect();
+        let remembered: Vec<&Url> = remembered.filter(|url| !self.is_replaced(url)).collect();
         // After a recovery, the seeds may lead to former voters, whose membership lacks the present ones.
         let saved = self.saved.iter().filter(|_| !self.former.is_empty());
-        let recovered = self.adopted.iter().chain(saved.flat_map(BTreeMap::values));
+        let saved = saved.flat_map(BTreeMap::values);
+        let recovered = self
+            .adopted
+            .iter()
+            .chain(saved.filter(|url| !self.is_replaced(url)));
         let others = self.other_nodes.iter().chain(&self.former).chain(recovered);
         for url in self.seeds.iter().chain(others).chain(remembered) {
             if seen.insert(url.clone()) {
@@ -274,7 +278,7 @@ impl AddressBook {
 
     /// The addresses of `member` to poll, best first.
     fn candidates(&self, member: &Member) -> Vec<Url> {
-        if let Some(url) = self.by_pattern(member) {
+        if let Some(url) = self.by_pattern(&member.address) {
             return vec![url];
         }
         let identifies = |url: &&Url| !self.is_shared(url);
@@ -300,8 +304,35 @@ impl AddressBook {
         is_free.then_some(url)
     }
 
-    fn by_pattern(&self, member: &Member) -> Option<Url> {
-        let host = host_of(&member.address)?;
+    /// Where to call the node with this Raft address, which has `reported` as its API address.
+    pub(crate) fn stable_url(&self, raft_address: &str, reported: Url) -> Url {
+        let by_name = || {
+            let (pod, _) = self.pod_at(raft_address)?;
+            pod.in_url(&reported)
+                .filter(|_| reported.domain().is_none())
+        };
+        let stable = self.by_pattern(raft_address).or_else(by_name);
+        stable.unwrap_or(reported)
+    }
+
+    /// The pod with this Raft address, and the seed that shows how to reach it.
+    pub(crate) fn pod_at<'a>(&'a self, raft_address: &'a str) -> Option<(Pod<'a>, &'a Url)> {
+        let mut seeds = self.seeds.iter();
+        seeds.find_map(|seed| Some((Pod::of(raft_address, seed)?, seed)))
+    }
+
+    /// Whether `url` is an IP address from before the pattern, which gives names.
+    fn is_replaced(&self, url: &Url) -> bool {
+        let is_pod = |seed: &Url| Pod::of(seed.as_str(), seed).is_some();
+        url.domain().is_none()
+            && self
+                .pattern
+                .as_ref()
+                .is_some_and(|pattern| pattern.contains("{host}.") || self.seeds.iter().any(is_pod))
+    }
+
+    fn by_pattern(&self, raft_address: &str) -> Option<Url> {
+        let host = host_of(raft_address)?;
         http::origin(&self.pattern.as_ref()?.replace("{host}", host)).ok()
     }
 }

@@ -104,7 +104,14 @@ impl Etcd {
             let session = Arc::clone(&self.session);
             let api = Arc::clone(&self.api);
             let url = url.clone();
-            tokio::spawn(async move { session.sign_in(&api, &url, SLOW_CALL).await });
+            tokio::spawn(async move {
+                // Another program may have got the address of the silent member.
+                let list = call(&url, MEMBER_LIST, Vec::new(), None, SLOW_CALL);
+                let error = api.read_separately(list).await.err();
+                if error.as_ref().is_none_or(ApiError::needs_token) {
+                    session.sign_in(&api, &url, SLOW_CALL).await;
+                }
+            });
         }
         let polled = self.read_status_or_raft(url, wait).await?;
         if polled.late_for.is_none() {

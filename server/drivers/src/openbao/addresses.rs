@@ -5,14 +5,17 @@ use url::Url;
 
 use super::answers::{HaNode, SysLeader, raft_address};
 use crate::{
-    common::{address_book::host_of, recent::Recent},
+    common::{
+        address_book::{AddressBook, host_of},
+        recent::Recent,
+    },
     http,
 };
 
 /// OpenBao reports the API addresses of nodes by their Raft addresses, without IDs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReportedAddresses {
-    /// API address by Raft address.
+    /// API address by Raft address, after [`AddressBook::stable_url`].
     reported: Recent<String, Url>,
     /// Raft addresses of current and former members.
     ids: Recent<String, MemberId>,
@@ -20,19 +23,20 @@ pub(super) struct ReportedAddresses {
 
 impl ReportedAddresses {
     /// Stores `sys/ha-status` from the leader at `source`.
-    pub fn learn_ha_status(&mut self, ha_nodes: &[HaNode], source: &Url) {
+    pub fn learn_ha_status(&mut self, ha_nodes: &[HaNode], source: &Url, book: &AddressBook) {
         for row in ha_nodes {
-            self.learn(&row.cluster_address, &row.api_address, source);
+            self.learn(&row.cluster_address, &row.api_address, source, book);
         }
     }
 
     /// Stores the address from `sys/leader`. It is correct even if a standby reports a leader that
     /// is dead.
-    pub fn learn_leader(&mut self, sys_leader: &SysLeader, source: &Url) {
+    pub fn learn_leader(&mut self, sys_leader: &SysLeader, source: &Url, book: &AddressBook) {
         self.learn(
             &sys_leader.leader_cluster_address,
             &sys_leader.leader_address,
             source,
+            book,
         );
     }
 
@@ -42,13 +46,20 @@ impl ReportedAddresses {
         }
     }
 
-    fn learn(&mut self, cluster_address: &str, api_address: &str, source: &Url) {
+    fn learn(
+        &mut self,
+        cluster_address: &str,
+        api_address: &str,
+        source: &Url,
+        book: &AddressBook,
+    ) {
         if let Ok(url) = http::origin(api_address)
             && !cluster_address.is_empty()
             && http::may_follow(source, &url)
         {
+            let address = raft_address(cluster_address);
             self.reported
-                .insert(raft_address(cluster_address).to_owned(), url);
+                .insert(address.to_owned(), book.stable_url(address, url));
         }
     }
 
@@ -101,7 +112,10 @@ impl ReportedAddresses {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::openbao::answers::{Server, membership};
+    use crate::{
+        common::address_book::Preference,
+        openbao::answers::{Server, membership},
+    };
 
     fn member(id: &str, address: &str) -> Member {
         let server = Server {
@@ -125,7 +139,8 @@ mod tests {
             leader_cluster_address: "https://127.0.0.1:9201".to_owned(),
             ..SysLeader::default()
         };
-        addresses.learn_leader(&sys_leader, &url("http://127.0.0.1:9210"));
+        let book = AddressBook::of_seeds(Vec::new(), Preference::Reported);
+        addresses.learn_leader(&sys_leader, &url("http://127.0.0.1:9210"), &book);
         let found = addresses.url_of(&member("n1", "127.0.0.1:9201")).unwrap();
         assert_eq!(*found, url("http://127.0.0.1:9200"));
     }

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotTarget};
-use quorate_model::{Action, MemberId, Step};
+use quorate_model::{Action, Answer, MemberId, Step};
 use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;
@@ -36,6 +36,17 @@ impl Openbao {
         let Some((id, leader)) = leader_of(self, step).await else {
             return leader_unknown();
         };
+        // The poll before each change has verified the leader, so one that is only slow still gets it.
+        if let Err(why) = self
+            .node(&leader, self.cluster.status_timeout)
+            .verified()
+            .await
+            && !matches!(why.answer(), Answer::Silent(_))
+        {
+            let text =
+                format!("The leader no longer responds at its address ({why}). Nothing was sent.");
+            return not_sent("leader-unknown", text);
+        }
         // Before the change, because it is never sent again with another token.
         self.maintain_token(
             &leader,

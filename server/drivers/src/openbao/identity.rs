@@ -43,7 +43,8 @@ struct Labels {
 impl Openbao {
     /// `None` if the token may not read `sys/metrics`.
     pub(super) async fn read_own_id(&self, url: &Url, wait: Duration) -> Option<MemberId> {
-        let metrics = self.node(url, wait).get("sys/metrics").json().await;
+        let node = self.node(url, wait).verified().await.ok()?;
+        let metrics = node.get("sys/metrics").json().await;
         own_id(metrics.ok()?)
     }
 
@@ -55,7 +56,8 @@ impl Openbao {
         url: &Url,
         wait: Duration,
     ) -> Option<String> {
-        let call = self.node(url, wait).get("sys/metrics?format=prometheus");
+        let node = self.node(url, wait).verified().await.ok()?;
+        let call = node.get("sys/metrics?format=prometheus");
         let reply = without_forwarding(call).send().await.ok()?.success().ok()?;
         let page = std::str::from_utf8(&reply.body).ok()?;
         // The gauge is missing in the first seconds of a process.

@@ -140,11 +140,11 @@ pub(super) fn learn(
     let leader = find_leader(own);
     let addresses = &mut state.memory.addresses;
     if let Some(leader) = leader {
-        addresses.learn_ha_status(ha_nodes, &leader.url);
+        addresses.learn_ha_status(ha_nodes, &leader.url, &state.address_book);
     }
     for node in own {
         if let Some(sys_leader) = &node.reported.sys_leader {
-            addresses.learn_leader(sys_leader, &node.url);
+            addresses.learn_leader(sys_leader, &node.url, &state.address_book);
         }
     }
     if let Some(current) = current {
@@ -166,7 +166,11 @@ pub(super) fn learn(
         // A listener may hide the address in `sys/leader`, but not in `sys/ha-status`.
         let member = leader.and_then(|node| current?.member(node.id()?));
         let listed = member.and_then(|member| state.memory.addresses.url_of(member).cloned());
-        state.memory.leader_address = http::origin(&sys_leader.leader_address).ok().or(listed);
+        // The certificate of a pod is not valid for its IP address.
+        let is_pod =
+            member.is_some_and(|member| state.address_book.pod_at(&member.address).is_some());
+        let reported = http::origin(&sys_leader.leader_address).ok();
+        state.memory.leader_address = reported.filter(|_| !is_pod).or(listed);
     }
     let leader = leader.and_then(Response::id);
     if leader.is_some() && leader != state.leader.as_ref() {
@@ -176,15 +180,18 @@ pub(super) fn learn(
 }
 
 /// Passes the reported addresses to the address book, which needs them by ID. A member without one
-/// has the address where it answered, else that of the only seed on its host.
+/// has the name of its pod, else the address where it answered, else that of the only seed on its host.
 fn learn_api_addresses(state: &mut State<Openbao>, current: Option<&Membership>) {
     let members = current.or(state.membership.as_ref());
     let members = members.map_or(&[][..], |membership| &membership.members);
     let address_book = &state.address_book;
     let addresses = &state.memory.addresses;
     let reported = members.iter().filter_map(|member| {
+        let pod = address_book.pod_at(&member.address);
+        let by_name = pod.and_then(|(pod, seed)| pod.in_url(seed));
         let url = addresses
             .url_of(member)
+            .or(by_name.as_ref())
             .or_else(|| address_book.confirmed(&member.id))
             .or_else(|| addresses.seed_on_host(member, address_book.seeds()))?;
         Some((member.id.clone(), vec![url.clone()]))

@@ -1,6 +1,6 @@
 //! Polls one node for its health, the leader it names, and its Raft configuration. All three calls
-//! are sent at once, have a timeout, and change nothing. OpenBao writes only the last one to its audit
-//! log, so a pulse omits it.
+//! have a timeout, and change nothing. Only the last one has the token, so it waits until the others have
+//! shown who responds. OpenBao writes it to its audit log, so a pulse omits it.
 
 use std::time::{Duration, Instant};
 
@@ -12,12 +12,14 @@ use url::Url;
 
 pub(super) use super::replies::node_id;
 use super::{
+    Memory,
     answers::{Health, SealStatus, Server, SysLeader, membership, raft_address},
     login::session::TokenSource,
     replies::{ConfigurationReply, HealthReply, TOKEN, api_url, health_of, read_data, read_json},
 };
 use crate::{
     common::{
+        cluster::Cluster,
         node,
         node::{NodeStatus, Position},
     },
@@ -25,6 +27,7 @@ use crate::{
 };
 
 const HEALTH: &str = "sys/health";
+const CONFIGURATION: &str = "sys/storage/raft/configuration";
 
 /// Makes a standby answer itself. Those of Vault, and of OpenBao with `disable_standby_reads`,
 /// normally forward the request for the configuration to the leader. They answer late if the leader
@@ -148,11 +151,25 @@ impl NodeStatus for ServerStatus {
     }
 }
 
+/// The cluster of a node, by its responses to requests without a token.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Affiliation {
+    Own,
+    OtherCluster,
+    /// Also a sealed node, and another program.
+    Unknown,
+}
+
+pub(super) fn not_own() -> RequestError {
+    RequestError::Shape("it does not name this cluster".to_owned())
+}
+
 /// Reads from the node at `url`, each with the timeout `wait`.
 #[derive(Clone, Copy)]
 pub(super) struct NodeClient<'a> {
     pub client: &'a Client,
     pub token: &'a TokenSource,
+    pub cluster: &'a Cluster<Memory>,
     pub url: &'a Url,
     pub wait: Duration,
 }
@@ -185,6 +202,45 @@ impl NodeClient<'_> {
             status: reply.status,
             health,
         })
+    }
+
+    /// Until the ID of the cluster is known, any unsealed node counts as its own.
+    fn affiliation(&self, reply: &HealthReply, sys_leader: Option<&SysLeader>) -> Affiliation {
+        let reported = match &reply.health {
+            Ok(health) if health.initialized && !health.sealed => health.cluster_id.as_ref(),
+            Err(RequestError::Status { status: 500.., .. } | RequestError::TimedOut(_)) => None,
+            _ => return Affiliation::Unknown,
+        };
+        let state = self.cluster.state();
+        // `sys/health` of a working member can fail, for example during a seal migration.
+        let follows_member = sys_leader.is_some_and(|status| {
+            let leader = raft_address(&status.leader_cluster_address);
+            state.cluster_id.is_none() || state.memory.addresses.former(leader).is_some()
+        });
+        match (reported, state.cluster_id.as_ref()) {
+            (Some(reported), Some(known)) if reported != known => Affiliation::OtherCluster,
+            (None, _) if !follows_member => Affiliation::Unknown,
+            _ => Affiliation::Own,
+        }
+    }
+
+    /// This client with the time that is left, if the node shows that it belongs to the cluster. Call it
+    /// before a request with the token: since the last poll, another program may have got the address.
+    pub async fn verified(self) -> Result<Self, RequestError> {
+        let began = Instant::now();
+        let rest = move || Self {
+            wait: self.wait.saturating_sub(began.elapsed()),
+            ..self
+        };
+        let health = self.health().await?;
+        let mut affiliation = self.affiliation(&health, None);
+        if affiliation == Affiliation::Unknown {
+            let sys_leader = rest().sys_leader().await.ok();
+            affiliation = self.affiliation(&health, sys_leader.as_ref());
+        }
+        (affiliation == Affiliation::Own)
+            .then(rest)
+            .ok_or_else(not_own)
     }
 
     /// Sends no token. A sealed node does not name its cluster.
@@ -253,24 +309,29 @@ pub(super) async fn probe_node(
     responder: Responder,
 ) -> NodeResponse {
     let began = Instant::now();
-    // A standby may forward this request to a leader that does not answer. Its own status must still
-    // arrive in time.
-    let configuration = node.get("sys/storage/raft/configuration");
-    let configuration = configuration.within(node.wait * 3 / 4);
-    let configuration = if responder == Responder::OnlyNode {
-        without_forwarding(configuration)
-    } else {
-        configuration
-    };
-    // Each response is parsed on arrival, so that a slow member does not keep the others in memory.
-    let configuration = async { ConfigurationReply::read(&configuration.send().await?) };
-    let (health, sys_leader, configuration) =
-        tokio::join!(node.health(), node.sys_leader(), configuration);
+    let (health, sys_leader) = tokio::join!(node.health(), node.sys_leader());
     let health = match health {
         Ok(health) => health,
         Err(why) if sys_leader.is_ok() => HealthReply::missing(why),
         Err(why) => return NodeResponse::no_answer(node.url.clone(), expected, &why),
     };
+    let configuration = async {
+        let call = match node.affiliation(&health, sys_leader.as_ref().ok()) {
+            Affiliation::Own => node.get(CONFIGURATION),
+            // It then responds as to a token that it does not know.
+            Affiliation::OtherCluster => node.get_without_token(CONFIGURATION),
+            Affiliation::Unknown => return Err(not_own()),
+        };
+        // A standby may forward this request to a leader that does not answer. Its own status must still
+        // arrive in time.
+        let call = call.within(node.wait.saturating_sub(began.elapsed()) * 3 / 4);
+        let call = match responder {
+            Responder::OnlyNode => without_forwarding(call),
+            Responder::NodeOrLeader => call,
+        };
+        ConfigurationReply::read(&call.send().await?)
+    };
+    let configuration = configuration.await;
     let silent = RequestError::Broken.answer();
     let mut response = NodeResponse::new(node.url.clone(), expected, silent);
     response.confirmed_id.clone_from(&health.id);

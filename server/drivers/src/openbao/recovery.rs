@@ -108,6 +108,8 @@ impl Openbao {
             state.leader_url().or(balancer)
         };
         let leader = leader.ok_or("No member responds as the leader.")?;
+        let verified = self.node(&leader, WRITE_TIMEOUT).verified().await;
+        verified.map_err(|why| format!("No member responds as the leader: {why}."))?;
         let entry = api_url(&leader, TEST_ENTRY);
         let token = self.token.current();
         self.write_entry(&entry, token.as_ref()).await?;

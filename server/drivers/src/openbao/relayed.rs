@@ -150,9 +150,13 @@ impl Openbao {
         if !self.has_shared_address() {
             let listed = self.read_any::<HaStatus>(url, "sys/ha-status", wait).await;
             let rows = listed.unwrap_or_default().nodes;
-            let mut state = self.cluster.state();
+            let mut guard = self.cluster.state();
+            let state = &mut *guard;
             // The only source of the leader's address if a standby's listener hides it.
-            state.memory.addresses.learn_ha_status(&rows, url);
+            state
+                .memory
+                .addresses
+                .learn_ha_status(&rows, url, &state.address_book);
             let members = state
                 .membership
                 .as_ref()

@@ -51,6 +51,10 @@ pub(super) fn self_report(
         let address = raft_address(&sys_leader.leader_cluster_address);
         let hidden = node.reported.hidden_leader.as_deref();
         let api_address = hidden.unwrap_or(sys_leader.leader_address.as_str());
+        // A redirect has the reported address, which Quorate may not use.
+        let mut ha_nodes = poll.details.iter().flat_map(|details| &details.ha_nodes);
+        let listed = ha_nodes.find(|row| Some(row.api_address.as_str()) == hidden);
+        let address = listed.map_or(address, |row| raft_address(&row.cluster_address));
         let is_named = |member: &&Member| {
             member.address == address || member.api_address.as_deref() == Some(api_address)
         };
@@ -116,7 +120,11 @@ pub(super) fn self_report(
 
 /// The present Raft address of the node at `url`, as the leader lists it.
 fn running_address<'a>(poll: &'a Poll<'_, Openbao>, url: &Url) -> Option<&'a str> {
-    let has_url = |row: &&HaNode| http::origin(&row.api_address).is_ok_and(|api| api == *url);
+    let has_url = |row: &&HaNode| {
+        let address = raft_address(&row.cluster_address);
+        let reported = http::origin(&row.api_address);
+        reported.is_ok_and(|api| poll.state.address_book.stable_url(address, api) == *url)
+    };
     let ha_nodes = poll.details.map_or(&[][..], |details| &details.ha_nodes);
     let listed = ha_nodes.iter().find(has_url);
     let listed = listed.map(|row| raft_address(&row.cluster_address));

@@ -14,6 +14,7 @@ use quorate_model::Note;
 use super::{
     Openbao,
     answers::{SealStatus, SysLeader},
+    probe::not_own,
 };
 use crate::{
     common::wire_text::one_line,
@@ -42,15 +43,21 @@ impl Openbao {
         let status = node.get_without_token("sys/seal-status");
         let role = node.get_without_token("sys/leader");
         let snapshot = self.snapshot_call(&leader, self.cluster.change_timeout);
+        let cluster_id = self.cluster.state().cluster_id.clone();
         self.seal_test.renew(max_age, |last| async move {
-            let result = test(status, snapshot, role).await;
+            let result = test(status, snapshot, role, cluster_id).await;
             // An error shows nothing about the seal.
             result.unwrap_or(last.or(Some(Note::SealUntested)))
         });
     }
 }
 
-async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, RequestError> {
+async fn test(
+    status: Call,
+    snapshot: Call,
+    role: Call,
+    cluster_id: Option<String>,
+) -> Result<Option<Note>, RequestError> {
     let status: SealStatus = status.json().await?;
     if !status.is_automatic() {
         return Ok(Some(Note::ManualUnseal));
@@ -58,6 +65,10 @@ async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, 
     // A static seal has its key in memory.
     if status.seal == "static" {
         return Ok(None);
+    }
+    // The request for the snapshot has the token.
+    if status.cluster_id != cluster_id {
+        return Err(not_own());
     }
     let has_timed_out = match is_complete(snapshot).await {
         Ok(true) => return Ok(None),

@@ -39,7 +39,8 @@ impl Openbao {
         if self.cluster.state().address_book.is_shared(url) {
             return None;
         }
-        let call = self.node(url, wait).get("sys/metrics");
+        let node = self.node(url, wait).verified().await.ok()?;
+        let call = node.get("sys/metrics");
         let reply = without_forwarding(call).send().await.ok()?.success().ok()?;
         // The gauge with the ID is missing in the first seconds of a process.
         if identity::own_id(reply.json().ok()?).is_some_and(|id| id != *member) {

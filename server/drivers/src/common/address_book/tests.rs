@@ -162,3 +162,20 @@ fn another_cluster_inherits_no_saved_addresses() {
     address_book.forget_members(Vec::new());
     assert_eq!(addresses(&address_book), [None, None, None]);
 }
+
+#[test]
+fn pattern_of_names_drops_remembered_ip_addresses() {
+    for (pattern, seed, polled) in [
+        (
+            "https://{host}.prod.svc:8200",
+            "https://bao.prod.svc:8200",
+            1,
+        ),
+        ("https://{host}:8200", "https://bao-0.bao-internal:8200", 1),
+        ("https://{host}:8200", "https://bao.example:8200", 2),
+    ] {
+        let mut address_book = book(Preference::Reported, Some(pattern), &[seed]);
+        address_book.remembered = vec![url("https://10.0.0.7:8200")];
+        assert_eq!(address_book.targets(None).len(), polled, "{seed}");
+    }
+}

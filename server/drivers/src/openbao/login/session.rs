@@ -119,7 +119,11 @@ impl Session {
         let need = self.state().need(Instant::now());
         let is_paused = self.state().is_paused(Instant::now());
         if need == Some(Need::Renewal) && !is_paused {
-            self.renew(&target.url).await;
+            if self.verify(target).await.is_some() {
+                self.renew(&target.url).await;
+            } else {
+                self.state().record_unavailable(Instant::now());
+            }
         }
         let need = self.state().need(Instant::now());
         if need == Some(Need::Login) {
