@@ -5,6 +5,7 @@ mod block;
 mod credential_guide;
 mod error;
 mod installation;
+mod kubernetes;
 mod options;
 mod preparation;
 mod recognition;
@@ -23,7 +24,7 @@ use quorate_drivers::{
     http::address_of,
     recognition::{RecognitionFailure, RecognizedBackend, recognize},
 };
-use quorate_model::{IssueCode, Kind};
+use quorate_model::{IssueCode, Kind, Observation};
 use serde::Serialize;
 use url::Url;
 
@@ -94,14 +95,21 @@ impl ConnectArgs {
         };
         let name = name_for(Some(backend.kind), backend.cluster_name.as_deref());
         Preparation::new(self, &url, &name, installation)?.require_files(&backend)?;
-        let block = Block {
+        let mut block = Block {
             options: self,
             name,
             kind: backend.kind,
             seeds: vec![address_of(&url)],
             suggested_rules: Vec::new(),
+            found_pattern: None,
+            hosts: String::new(),
         };
-        let block = self.test(block, &url, installation).await?;
+        if let Some(observation) = self.test(&mut block, &url, installation).await?
+            && kubernetes::complete(&mut block, &url, &transport, &observation).await
+        {
+            output::print_error("The members are pods, and respond at other names.");
+            self.test(&mut block, &url, installation).await?;
+        }
         self.finish(block, installation).await
     }
 
@@ -130,13 +138,13 @@ impl ConnectArgs {
         }
     }
 
-    /// Runs the tests of `quorate check`. Returns the block with what they have found.
-    async fn test<'a>(
+    /// Runs the tests of `quorate check`. Adds to the block what they have found, and returns the last poll.
+    async fn test(
         &self,
-        mut block: Block<'a>,
+        block: &mut Block<'_>,
         url: &Url,
         installation: Option<&Installation>,
-    ) -> Result<Block<'a>, ConnectFailure> {
+    ) -> Result<Option<Observation>, ConnectFailure> {
         let configuration =
             block.parse(installation.map(|installation| &installation.configuration))?;
         let setups = serve::setups(&configuration)?;
@@ -151,7 +159,9 @@ impl ConnectArgs {
             self.require_access(diagnosis, setup.driver.groups().is_some())?;
             let observation = &diagnosis.observation;
             block.kind = observation.kind;
-            block.seeds = block::seeds(url, observation);
+            if block.found_pattern.is_none() {
+                block.seeds = block::seeds(url, observation);
+            }
             if self.lacks_join_rules() {
                 block.suggested_rules = suggested_join_rules(observation);
             }
@@ -163,7 +173,10 @@ impl ConnectArgs {
                 self.require_unknown(installation, &identity).await?;
             }
         }
-        Ok(block)
+        Ok(diagnoses
+            .clusters
+            .first()
+            .map(|diagnosis| diagnosis.observation.clone()))
     }
 
     /// The issues of a cluster do not matter here: one in trouble needs a console most.

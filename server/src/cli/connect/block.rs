@@ -19,12 +19,15 @@ pub struct Block<'a> {
     pub seeds: Vec<String>,
     /// For `join_allowed`. Only a comment: the user decides where Quorate may send its credential.
     pub suggested_rules: Vec<String>,
+    /// The `api_address_pattern` that leads to the pods of a StatefulSet.
+    pub found_pattern: Option<String>,
+    /// The table `[clusters.hosts]` of a recognized deployment, or nothing.
+    pub hosts: String,
 }
 
 impl Block<'_> {
     pub fn to_toml(&self) -> String {
         let options = self.options;
-        let line = |(key, value): (&str, &str)| format!("{key} = {}\n", Value::from(value));
         let list = |key: &str, values: &[String]| match values {
             [] => String::new(),
             values => format!("{key} = {}\n", Value::from(values.to_vec())),
@@ -33,6 +36,9 @@ impl Block<'_> {
         text += &line(("name", self.name.as_str()));
         text += &line(("kind", self.kind.as_str()));
         text += &list("seeds", &self.seeds);
+        if let (Some(pattern), None) = (&self.found_pattern, &options.api_address_pattern) {
+            text += &line(("api_address_pattern", pattern.as_str()));
+        }
         for key in options.access_keys() {
             text += &line(key);
         }
@@ -51,6 +57,7 @@ impl Block<'_> {
         for key in login {
             text += &line(key);
         }
+        text += &self.hosts;
         // Only a comment: the API of a cluster does not show how it is installed.
         if self.suggests_systemd() {
             text += "\n#[clusters.hosts]\n#deployment = \"systemd\"\n";
@@ -58,8 +65,18 @@ impl Block<'_> {
         text
     }
 
+    /// Adds `[clusters.hosts]`, unless the configuration refuses this deployment for the backend.
+    pub fn propose_hosts(&mut self, keys: &[(&str, &str)]) {
+        let lines: String = keys.iter().copied().map(line).collect();
+        self.hosts = format!("\n[clusters.hosts]\n{lines}");
+        if self.parse(None).is_err() {
+            self.hosts.clear();
+        }
+    }
+
     pub fn suggests_systemd(&self) -> bool {
-        self.kind.packaged_unit().is_some() && !self.options.read_only
+        let is_unknown = self.hosts.is_empty() && self.found_pattern.is_none();
+        is_unknown && self.kind.packaged_unit().is_some() && !self.options.read_only
     }
 
     /// A configuration with only this cluster, read from the same text that the user gets. It takes
@@ -75,6 +92,10 @@ impl Block<'_> {
         }
         parse(&(text + &self.to_toml()))
     }
+}
+
+fn line((key, value): (&str, &str)) -> String {
+    format!("{key} = {}\n", Value::from(value))
 }
 
 fn parse(text: &str) -> Result<Configuration, ConnectFailure> {
@@ -178,6 +199,8 @@ mod tests {
             kind: Kind::Openbao,
             seeds: vec!["https://a:1".to_owned()],
             suggested_rules: Vec::new(),
+            found_pattern: None,
+            hosts: String::new(),
         }
     }
 
@@ -204,6 +227,26 @@ mod tests {
             edited.clusters[0].registration.hosts.deployment,
             quorate_model::Deployment::Systemd { unit }
         );
+    }
+
+    #[test]
+    fn block_of_a_stateful_set_is_complete() {
+        let options = parsed("https://a:1 --login kubernetes --role quorate --jwt-file /k");
+        let mut block = block(&options);
+        block.found_pattern = Some("https://{host}.prod.svc:8200".to_owned());
+        block.propose_hosts(&[
+            ("deployment", "statefulset"),
+            ("namespace", "prod"),
+            ("statefulset", "bao"),
+        ]);
+        let table: toml::Table = block.to_toml().parse().unwrap();
+        let cluster = &table["clusters"][0];
+        assert_eq!(
+            cluster["api_address_pattern"].as_str(),
+            block.found_pattern.as_deref()
+        );
+        assert_eq!(cluster["hosts"]["statefulset"].as_str(), Some("bao"));
+        assert!(!block.suggests_systemd());
     }
 
     #[test]

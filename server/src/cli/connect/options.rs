@@ -50,7 +50,7 @@ pub struct ConnectArgs {
     pub(super) join_allowed: Vec<String>,
     /// API address of each member, like https://{host}:8200, if the reported ones do not work
     #[arg(long, value_name = "PATTERN")]
-    api_address_pattern: Option<String>,
+    pub(super) api_address_pattern: Option<String>,
     /// Only watch the cluster, and allow no changes
     #[arg(long)]
     pub(super) read_only: bool,

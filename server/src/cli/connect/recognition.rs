@@ -5,6 +5,7 @@ use quorate_domain::text::{CommandEndpoint, of_backend};
 use quorate_drivers::{
     http::{RequestError, address_of},
     recognition::{NodeObstacle, RecognitionFailure, RecognizedBackend, ServerCertificate},
+    stateful_set::Pod,
 };
 use url::{Host, Url};
 
@@ -90,6 +91,9 @@ impl ConnectArgs {
                 };
                 let error = wrong("wrong-host-name", format!("The certificate of {address} is not valid for {host}{names}."))
                     .hint("Use a name from the certificate: in the address, or with --tls-server-name if all members share it.");
+                if let Some(pod) = certified_pod(url, &certificate).filter(|_| self.tls_server_name.is_none()) {
+                    return error.next(at(&pod));
+                }
                 match with_certified_host(url, &certificate) {
                     Some(named) if self.tls_server_name.is_none() && is_same_server(url, &named) => {
                         error.next(at(&named))
@@ -152,6 +156,19 @@ fn with_certified_host(url: &Url, certificate: &ServerCertificate) -> Option<Url
     let mut changed = url.clone();
     changed.set_host(Some(name.as_str())).ok()?;
     Some(changed)
+}
+
+/// `url` with the first pod of a wildcard like `*.bao-internal.prod.svc`. The longest resolves in all namespaces.
+fn certified_pod(url: &Url, certificate: &ServerCertificate) -> Option<Url> {
+    let pods = certificate.host_names.iter().filter_map(|name| {
+        let domain = name.strip_prefix("*.")?;
+        let (set, _) = domain.split('.').next()?.rsplit_once('-')?;
+        let mut pod = url.clone();
+        pod.set_host(Some(&format!("{set}-0.{domain}"))).ok()?;
+        let is_pod = Pod::of(pod.as_str(), &pod).is_some();
+        is_pod.then_some(pod)
+    });
+    pods.max_by_key(|pod| pod.as_str().len())
 }
 
 /// A name that all members share leads to a load balancer, to several machines, or nowhere.
