@@ -83,7 +83,8 @@ pub(super) fn returned_members(status: &ClusterStatus<'_>, found: &mut Vec<Issue
         let Some((address, is_certain)) = running else {
             continue;
         };
-        let mut statement = text::removed_runs_again(node.member.label(), address, is_certain);
+        let name = node.id.label(&node.member.name, address);
+        let mut statement = text::removed_runs_again(name, address, is_certain);
         for step in &mut statement.next_steps {
             *step = keep_removed_off(status, &node.id, address, step.text.clone());
         }
