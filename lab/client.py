@@ -9,6 +9,9 @@ unseal [HOST...]        wait for these members and unseal them; without hosts, t
 keep-unsealing          unseal each member that is sealed, until killed
 receive                 append Quorate's notifications to ~/notifications
 initialize CLUSTER      make h1, h2 and h3 the voters of a new cluster
+address CLUSTER         print the URL of h1
+
+With a StatefulSet, the hosts are its pods, from openbao-0.
 """
 
 import itertools
@@ -19,13 +22,17 @@ import time
 from base64 import b64decode, b64encode
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from http.client import HTTPException, HTTPSConnection
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from urllib.parse import urlsplit
 
-HOSTS = [f"h{number}" for number in range(1, 10)]
 HOME = Path.home()
+URL_FILE = HOME / ".member-url"
+# The first place is for the number of a host.
+URL = URL_FILE.read_text().strip() if URL_FILE.exists() else "https://h{}.lab.test:{port}"
+HAS_PODS = ".svc." in URL
+HOSTS = [f"openbao-{number}" for number in range(5)] if HAS_PODS else [f"h{number}" for number in range(1, 10)]
 ROOT_TOKEN = HOME / ".vault-token"
 UNSEAL_KEYS = HOME / "unseal-keys"
 CA = Path("/etc/ssl/lab-ca.pem")
@@ -34,7 +41,7 @@ TLS.load_cert_chain(HOME / "tls.crt", HOME / "tls.key")
 
 
 def host_of(url):
-    return (urlsplit(url).hostname or "").split(".")[0]
+    return (urlsplit(url).hostname or "").replace("10.77.0.1", "h").split(".")[0]
 
 
 def encode(text):
@@ -47,7 +54,11 @@ class Member:
     def __init__(self, host, timeout=5):
         self.host = host
         self.timeout = timeout
-        self.connection = HTTPSConnection(f"{host}.lab.test", self.PORT, timeout=1, context=TLS)
+        self.url = URL.format(host[-1], port=self.PORT)
+        if self.url.startswith("https:"):
+            self.connection = HTTPSConnection(urlsplit(self.url).netloc, timeout=1, context=TLS)
+        else:
+            self.connection = HTTPConnection(urlsplit(self.url).netloc, timeout=1)
 
     def send(self, path, body, headers):
         try:
@@ -233,11 +244,15 @@ def initialize(cluster):
         UNSEAL_KEYS.write_text("\n".join(secrets.get("keys") or []))
         retry(first.unseal)
         retry(first.members)
-        if not is_shamir:
-            # That installation has no retry_join.
-            leader = {"leader_api_addr": "https://h1.lab.test:8200", "leader_ca_cert": CA.read_text()}
-            on_each(others, lambda other: retry(lambda: other.call("sys/storage/raft/join", **leader)))
-        unseal("h2", "h3")
+        has_retry_join = is_shamir != HAS_PODS
+
+        def join(other):
+            if not has_retry_join:
+                leader = {"leader_api_addr": first.url, "leader_ca_cert": CA.read_text()}
+                retry(lambda: other.call("sys/storage/raft/join", **leader))
+            unseal(other.host)
+
+        on_each(others, join)
 
     def check_voters():
         for member in members:
@@ -247,8 +262,12 @@ def initialize(cluster):
     retry(check_voters)
 
 
+def address(cluster):
+    print(BACKENDS[cluster](HOSTS[0]).url)
+
+
 def main(name="", *arguments):
-    for command in put, get, write, status, unseal, keep_unsealing, receive, initialize:
+    for command in put, get, write, status, unseal, keep_unsealing, receive, initialize, address:
         if command.__name__ == name.replace("-", "_"):
             try:
                 return command(*arguments)

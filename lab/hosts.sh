@@ -14,11 +14,10 @@
 #   logs                print the last log lines of systemd, Quorate and the members
 #   run COMMAND...      run a program of this machine in the network of ops, where Quorate is at 127.0.0.1:7878
 #   down                remove the lab
-#   image               only build the Debian system, which stays in target/lab
 #
 #   LAB                 the lab's name, to have several at once (default: default)
 #   LAB_PACKAGE         Quorate's package (default: target/lab/quorate.deb)
-#   LAB_DEPLOYMENT      `deployment` in [clusters.hosts], or none (default: systemd)
+#   LAB_DEPLOYMENT      `deployment` in [clusters.hosts], or none (default: that of the row)
 #   LAB_OWNER           a process ID: the lab is removed when that process ends
 set -euo pipefail
 shopt -s nullglob
@@ -34,11 +33,16 @@ PACKAGE=${LAB_PACKAGE:-$TARGET/lab/quorate.deb}
 # The release of this machine has the libraries that Quorate was linked with.
 RELEASE=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 SYSTEM=systemd-sysv,dbus,openssh-server,sudo,iproute2,curl,ca-certificates,python3,procps,less,adduser
-IMAGE=$TARGET/lab/$RELEASE-$(cksum <<<$SYSTEM | cut -d ' ' -f 1)
+# Empty unless the hosts are nodes of Kubernetes.
+NODE_CGROUPS=
 # How long a host is silent during a reboot.
 BOOT_SECONDS=8
 # shellcheck source=lab/installations.sh
 . "$SOURCE/installations.sh"
+# shellcheck source=lab/kubernetes/nodes.sh
+. "$SOURCE/kubernetes/nodes.sh"
+
+has_nodes() { [ -n "$NODE_CGROUPS" ]; }
 
 fail() {
     echo "$*" >&2
@@ -98,7 +102,7 @@ image() (
     root=$IMAGE.part
     rm -rf --one-file-system "$root"
     # shellcheck disable=SC2016
-    unshare --mount mmdebstrap --quiet --variant=minbase --include=$SYSTEM \
+    unshare --mount mmdebstrap --quiet --variant=minbase --include="$SYSTEM" \
         --customize-hook='chroot "$1" sh -c "cd /usr/src && apt-get -qq download etcd-server etcd-client"' \
         "$RELEASE" "$root" "$mirror"
     mv "$root" "$IMAGE"
@@ -121,13 +125,13 @@ link_tool() {
 create_layers() {
     local all=$STATE/all name tool
     mkdir -p "$all"/{etc/{ssh/ssh_config.d,ssl,sudoers.d,systemd/system},opt/lab} "$STATE/members"
-    cp "$SOURCE"/{client.py,installations.sh,setup.sh} "$all/opt/lab/"
+    cp -r "$SOURCE"/{client.py,installations.sh,setup.sh,kubernetes} "$all/opt/lab/"
     for name in etcd-server etcd-client; do cp "$IMAGE/usr/src/$name"_*.deb "$all/opt/lab/$name.deb"; done
     for tool in etcd-3.{5,6,7} etcdctl bao vault; do link_tool "$tool" "$all/opt/lab/programs/$tool"; done
     link_tool ansible "$all/opt/lab/ansible"
     for name in "${ROWS[@]}"; do
         select_row "$name"
-        [ "$program" = - ] || link_tool "$program" "$STATE/members$path"
+        [ "$path" = - ] || link_tool "$program" "$STATE/members$path"
         for tool in ${clients//[,-]/ }; do link_tool "$tool" "$STATE/members${path%/*}/$tool"; done
     done
 
@@ -170,6 +174,10 @@ create_host() {
     ip -n "$NETWORK" link add "$1" master br0 type veth \
         peer name eth0 address "02:00:00:00:00:${ip##*.}" netns "$NETWORK.$1"
     printf '%s\n' "address add $ip/24 dev eth0" 'link set eth0 up' 'link set lo up' | ip -n "$NETWORK.$1" -batch -
+    if has_nodes; then
+        route_pods "$1"
+        copy_store "$STATE/containerd" "$STATE/hosts/$1/containerd"
+    fi
     on "$1"
 }
 
@@ -182,7 +190,7 @@ remove_host() {
 
 # Runs while the host has power. Its mounts are in a namespace of their own, so they end with it.
 power() {
-    local host=$STATE/hosts/$1 layers=$STATE/all:$IMAGE name status
+    local host=$STATE/hosts/$1 layers=$STATE/all:$IMAGE name status options=()
     if [ "$1" = ops ]; then ROWS=(); else layers=$STATE/members:$layers; fi
     echo $$ >"$CGROUP/$1/power/cgroup.procs"
     mount -t overlay overlay -o "lowerdir=$layers,upperdir=$host/upper,workdir=$host/work,redirect_dir=on" "$host/root"
@@ -192,6 +200,11 @@ power() {
         [ -e "$host/$row.disk" ] || mkfs.ext4 -q "$host/$row.disk" 4G
         mount --mkdir -o loop "$host/$row.disk" "$host/root$disk"
     done
+    if has_nodes && [ "$1" != ops ]; then
+        enter_node_cgroups "$1"
+        # The snapshots of containerd cannot be on an overlay.
+        options=(--capability=all --system-call-filter='@keyring bpf' --bind="$host/containerd:/var/lib/containerd" --bind="$STATE/volumes:/mnt")
+    fi
     mount --mkdir -t tmpfs none /run/systemd
     while :; do
         ip -n "$NETWORK" link set "$1" up
@@ -202,7 +215,7 @@ power() {
             # With a passive console, systemd would block on its messages during a long shutdown.
             exec unshare --mount sh -c 'umount -l /sys/fs/cgroup; mount -t cgroup2 none /sys/fs/cgroup && exec "$@"' - \
                 systemd-nspawn --quiet --boot --directory "$host/root" --machine "$1" --register=no --keep-unit \
-                --console=read-only --resolv-conf=off --timezone=off --link-journal=no \
+                --console=read-only --resolv-conf=off --timezone=off --link-journal=no "${options[@]}" \
                 --network-namespace-path="/run/netns/$NETWORK.$1"
         ) || status=$?
         # Otherwise the kernel would refuse connections, and the host would not be silent.
@@ -286,7 +299,7 @@ first_host() {
     fi
 }
 
-connect() { login ops /opt/lab/setup.sh connect "${LAB_DEPLOYMENT:-systemd}" "$1"; }
+connect() { login ops /opt/lab/setup.sh connect "${LAB_DEPLOYMENT:-usual}" "$1"; }
 
 up() {
     local name owner kinds=
@@ -294,26 +307,35 @@ up() {
     for name; do
         select_row "$name"
         [[ $kinds != *${cluster/vault/bao}* ]] || fail "A lab has at most one etcd, and one OpenBao or Vault."
+        [ "$unit" != kubelet ] || [ $# = 1 ] || fail "A lab with Kubernetes has one row."
         kinds+=${cluster/vault/bao}
     done
     [ -f "$PACKAGE" ] || fail "There is no $PACKAGE. Run: cargo xtask lab up"
-    image
     down
+    NODE_CGROUPS=
+    if [ "$unit" = kubelet ]; then
+        NODE_CGROUPS=$(node_cgroups)
+        SYSTEM+=,$NODE_PACKAGES
+    fi
+    IMAGE=$TARGET/lab/$RELEASE-$(cksum <<<"$SYSTEM" | cut -d ' ' -f 1)
+    image
     for owner in "$TARGET"/lab/running/*/owner; do
         [ -d "/proc/$(<"$owner")" ] || LAB=$(basename "${owner%/owner}") "$SELF" down
     done
     install -d -m 700 "$STATE"
     ROWS=("$@")
-    declare -p ROWS CGROUP >"$STATE/settings"
+    declare -p ROWS CGROUP NODE_CGROUPS IMAGE >"$STATE/settings"
     if [ -n "${LAB_OWNER:-}" ]; then
         echo "$LAB_OWNER" >"$STATE/owner"
         setsid --fork "$SELF" watch-owner </dev/null >/dev/null 2>&1
     fi
     create_layers
+    if has_nodes; then create_node_layers; fi
     ip netns add "$NETWORK"
     printf '%s\n' 'link add br0 address 02:00:00:00:00:01 type bridge' 'address add 10.77.0.1/24 dev br0' \
         'link set br0 up' 'link set lo up' | ip -n "$NETWORK" -batch -
     each first_host ops h1 h2 h3
+    if has_nodes; then form_kubernetes; fi
     each connect "${ROWS[@]}"
 }
 
@@ -326,6 +348,7 @@ down() (
     fi
     each remove_host ops h{1..9}
     remove_cgroup "$CGROUP"
+    remove_node_cgroups
     [ ! -e "/run/netns/$NETWORK" ] || ip netns delete "$NETWORK"
     rm -rf --one-file-system "$STATE"
 )
@@ -344,11 +367,10 @@ main() {
     if [ -f "$STATE/settings" ]; then
         # shellcheck source=/dev/null
         . "$STATE/settings"
-    elif [[ ! $action =~ ^(image|up|down)$ ]]; then
+    elif [[ ! $action =~ ^(up|down)$ ]]; then
         fail "The lab $LAB is not up."
     fi
     case $action in
-    image) image ;;
     up) up "$@" ;;
     install) install_quorate ;;
     new) each new_host "$@" ;;

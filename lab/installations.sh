@@ -3,6 +3,7 @@
 #
 # To add one, add a row and a function `install_NAME`. It runs as root on a new host, and leaves the package,
 # certificates and settings. `program` and `clients` are names in target/tools. `disk` is a mount point.
+# With the unit `kubelet`, the hosts are nodes of Kubernetes: see kubernetes/setup.sh.
 
 # name          cluster  unit     program   path                 clients          disk
 INSTALLATIONS='
@@ -12,6 +13,10 @@ etcd-yaml       etcd     etcd     etcd-3.6  /usr/local/bin/etcd  etcdctl,etcdutl
 openbao-shamir  bao      openbao  bao       /usr/bin/bao         -                -
 openbao-auto    bao      secrets  bao       /usr/local/bin/bao   -                -
 vault           vault    vault    vault     /usr/bin/vault       -                -
+kubeadm         etcd     kubelet  -         -                    -                -
+pods-shamir     bao      kubelet  bao       -                    -                -
+pods-auto       bao      kubelet  bao       -                    -                -
+pods-vault      vault    kubelet  vault     -                    -                -
 '
 
 # Sets a variable for each column. NAME@PROGRAM selects another version.

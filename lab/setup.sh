@@ -3,12 +3,14 @@
 set -euo pipefail
 # shellcheck source=lab/installations.sh
 . /opt/lab/installations.sh
+# shellcheck source=lab/kubernetes/setup.sh
+. /opt/lab/kubernetes/setup.sh
 
 # ROW..., as root.
 new_host() {
     for name; do
         select_row "$name"
-        "install_$row"
+        if [ "$unit" = kubelet ]; then install_node; else "install_$row"; fi
     done
     systemctl daemon-reload
 }
@@ -88,14 +90,25 @@ END
 # DEPLOYMENT ROW, as docs/connect.md and docs/backends/ say.
 connect() {
     select_row "$2"
+    case $row in
+    kubeadm) fetch_etcd_certificates ;;
+    pods-*) start_statefulset ;;
+    esac
     lab-client initialize "$cluster"
+    address=$(lab-client address "$cluster")
+    case $row in
+    kubeadm) options=(--join-allowed https://10.77.0.0/24:2380) ;;
+    pods-*) options=() ;;
+    etcd-*) options=(--join-allowed 'https://*.lab.test:2380') ;;
+    *) options=(--join-allowed 'https://*.lab.test:8200') ;;
+    esac
+    [[ $address = http:* ]] || options+=(--ca-file "$CA")
     if [ "$cluster" = etcd ]; then
         sudo install -g quorate -m 640 ~/tls.crt /etc/quorate/etcd-client.pem
         sudo install -g quorate -m 640 ~/tls.key /etc/quorate/etcd-client.key
-        options=(https://h1.lab.test:2379 --join-allowed 'https://*.lab.test:2380'
-            --cert-file /etc/quorate/etcd-client.pem --key-file /etc/quorate/etcd-client.key)
+        options+=(--cert-file /etc/quorate/etcd-client.pem --key-file /etc/quorate/etcd-client.key)
     else
-        export VAULT_ADDR=https://h1.lab.test:8200
+        export VAULT_ADDR=$address
         "$cluster" secrets enable kv
         "$cluster" policy write quorate - <<END
 path "sys/storage/raft/configuration"           { capabilities = ["read"] }
@@ -111,12 +124,13 @@ path "sys/step-down"                            { capabilities = ["update", "sud
 END
         "$cluster" token create -policy=quorate -orphan -period=768h -field=token |
             sudo install -g quorate -m 640 /dev/stdin "/etc/quorate/$cluster.token"
-        options=("$VAULT_ADDR" --join-allowed 'https://*.lab.test:8200' --token-file "/etc/quorate/$cluster.token")
+        options+=(--token-file "/etc/quorate/$cluster.token")
     fi
-    sudo quorate connect "${options[@]}" --name "$cluster" --ca-file $CA --write
-    [ "$1" != none ] || return 0
+    sudo quorate connect "$address" "${options[@]}" --name "$cluster" --write
+    # On Kubernetes, the command has written the deployment.
+    [ "$1" != none ] && [ "$unit" != kubelet ] || return 0
     {
-        printf '\n[clusters.hosts]\ndeployment = "%s"\n' "$1"
+        printf '\n[clusters.hosts]\ndeployment = "%s"\n' "${1/usual/systemd}"
         [[ $unit =~ ^(etcd|openbao|vault)$ ]] || echo "unit = \"$unit\""
     } | sudo tee -a "/etc/quorate/quorate.d/$cluster.toml"
     sudo quorate reload

@@ -66,14 +66,15 @@ pub fn build(workspace: &Workspace) -> anyhow::Result<Packages> {
         )?,
         image: write(
             format!("quorate-{VERSION}.oci.tar"),
-            image::build(&contents)?,
+            image::build(&contents, Compression::Gzip)?,
         )?,
     };
     fs::write(folder.join("SHA256SUMS"), checksums)?;
     Ok(packages)
 }
 
-/// Creates `target/lab/quorate.deb` with the program that the tests built last, unless it is up to date.
+/// Creates the Debian package and the image in `target/lab` with the program that the tests built last, unless
+/// they are up to date.
 ///
 /// # Errors
 /// If the program is missing.
@@ -91,6 +92,10 @@ pub fn build_for_lab(workspace: &Workspace) -> anyhow::Result<()> {
         return Ok(());
     }
     let contents = Contents::read(workspace, program)?;
+    fs::write(
+        folder.join("quorate.oci.tar"),
+        image::build(&contents, Compression::None)?,
+    )?;
     // Another lab may be reading the former package.
     let part = folder.join("quorate.part");
     fs::write(

@@ -1,7 +1,7 @@
 //! Which tests can run: the tiers, and what some tests need and an ordinary user may lack.
 //! Such tests are in a module named after the need.
 
-use std::env;
+use std::{env, fs};
 
 use crate::step;
 
@@ -26,6 +26,14 @@ pub fn has_rights_of_root() -> bool {
     can_unshare(&[])
 }
 
+/// As `lab/kubernetes/nodes.sh` needs it.
+fn has_cgroup_v1() -> bool {
+    let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    "cpu cpuacct cpuset memory devices freezer blkio pids"
+        .split(' ')
+        .all(|name| own.contains(&format!(":{name}:")))
+}
+
 fn can_unshare(options: &[&str]) -> bool {
     let script = ["sh", "-c", "ip link set lo up && mount -t tmpfs none /tmp"];
     step::succeeds(
@@ -38,6 +46,13 @@ fn can_unshare(options: &[&str]) -> bool {
 pub fn unmet() -> Vec<Need> {
     let needs = [
         (("needs_root", "root"), has_rights_of_root()),
+        (
+            (
+                "needs_pods",
+                "root and the separate controllers of cgroup v1, to run pods",
+            ),
+            has_rights_of_root() && has_cgroup_v1(),
+        ),
         (
             ("needs_namespaces", "user namespaces"),
             can_unshare(&["--user", "--map-root-user"]),

@@ -57,7 +57,7 @@ const DEFAULT: [Tool; 5] = [
     ("rsyslog", debian(&["rsyslog", "rsyslog-gnutls"], "")),
 ];
 
-const FULL: [Tool; 16] = [
+const FULL: [Tool; 17] = [
     (
         "bao-2.6",
         Source::Pip {
@@ -97,6 +97,14 @@ const FULL: [Tool; 16] = [
             package: "kubernetes-client",
             version: "1.34.3",
             sha256: "1d64241b9bc5bd6513094543b98e19ce80918b9df392cee6e001aebaafadcc8e",
+        },
+    ),
+    (
+        "coredns",
+        Source::Conda {
+            package: "coredns",
+            version: "1.8.4",
+            sha256: "c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e",
         },
     ),
     (

@@ -6,7 +6,9 @@ use std::path::Path;
 use anyhow::Context as _;
 use serde_json::{Value, json};
 
-use super::{Archive, Contents, FONT_LICENSE, VERSION, architecture, gzip, read, sha256};
+use super::{
+    Archive, Compression, Contents, FONT_LICENSE, VERSION, architecture, gzip, read, sha256,
+};
 use crate::step;
 
 /// The number that images without root commonly use. Kubernetes cannot check names.
@@ -18,7 +20,7 @@ const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 
 /// # Errors
 /// If a library or another file of this machine cannot be read.
-pub fn build(contents: &Contents) -> anyhow::Result<Vec<u8>> {
+pub fn build(contents: &Contents, compression: Compression) -> anyhow::Result<Vec<u8>> {
     let layer = layer(contents)?;
     let time = format!("--date=@{}", contents.time);
     let created = step::output_of("date", &["--utc", &time, "+%Y-%m-%dT%H:%M:%SZ"]);
@@ -54,10 +56,13 @@ pub fn build(contents: &Contents) -> anyhow::Result<Vec<u8>> {
         let digest = format!("sha256:{sha256}");
         Ok(json!({"mediaType": kind, "digest": digest, "size": content.len()}))
     };
-    let layer = blob(
-        "application/vnd.oci.image.layer.v1.tar+gzip",
-        &gzip(&layer)?,
-    )?;
+    let layer = match compression {
+        Compression::Gzip => blob(
+            "application/vnd.oci.image.layer.v1.tar+gzip",
+            &gzip(&layer)?,
+        )?,
+        Compression::None => blob("application/vnd.oci.image.layer.v1.tar", &layer)?,
+    };
     let config = blob(
         "application/vnd.oci.image.config.v1+json",
         config.to_string().as_bytes(),
