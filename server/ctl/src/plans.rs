@@ -30,7 +30,7 @@ use crate::{
     member_command::expect_parser,
     output,
     preview::{Outline, confirmed},
-    runner::{Consent, Job, RecoveryRunArgs, RunArgs, ssh::Ssh},
+    runner::{Consent, Job, RecoveryRunArgs, RunArgs, shell::Shell},
     show::ReadArgs,
     wait::{RequestEffect, WaitLimit},
 };
@@ -250,9 +250,9 @@ async fn request_or_run(
     };
     let outline = Outline::of_plan(&preview, step_text);
     args.print_preview(&preview, &outline, |_| outline.print());
-    let ssh = Ssh::from_environment();
+    let shell = Shell::from_environment();
     let mut job = Job::admit(client, &cluster, &goal, &preview, run).await?;
-    job.check(&ssh, &args.into()).await?;
+    job.check(&shell, &args.into()).await?;
     if let Some(exit) = args.decide(&outline)? {
         return Ok(exit);
     }
@@ -261,7 +261,7 @@ async fn request_or_run(
         goal,
         &preview,
         args,
-        Attendant::Runner(&mut job, &ssh),
+        Attendant::Runner(&mut job, &shell),
     )
     .await
 }
@@ -550,7 +550,7 @@ impl PlanDecisionArgs {
         if !self.read.json || self.dry_run {
             self.read.print(&plan, display::print_steps);
         }
-        let ssh = Ssh::from_environment();
+        let shell = Shell::from_environment();
         let mut job = Job::admit_existing(client, &plan, args).await?;
         output::print_error(format!("Digest: {}", plan.digest));
         let consent = Consent {
@@ -558,7 +558,7 @@ impl PlanDecisionArgs {
             dry_run: self.dry_run,
             json: self.read.json,
         };
-        job.check(&ssh, &consent).await?;
+        job.check(&shell, &consent).await?;
         if self.dry_run {
             return Ok(change::unchanged());
         }
@@ -573,7 +573,7 @@ impl PlanDecisionArgs {
             };
             self.send(client, |id| ResumePlan { id }, &body).await?;
         }
-        let runner = Attendant::Runner(&mut job, &ssh);
+        let runner = Attendant::Runner(&mut job, &shell);
         progress::follow(self.limit.waiter(client), &self.id, runner, &self.read).await
     }
 

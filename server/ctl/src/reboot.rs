@@ -25,7 +25,7 @@ use crate::{
     maintenance::stop_signals,
     output,
     preview::confirmed,
-    runner::{is_recent, ssh::Ssh},
+    runner::{is_recent, shell::Shell},
     show::{ReadArgs, print_script},
 };
 
@@ -78,8 +78,8 @@ impl RebootArgs {
         let holder = self.continue_run(client, &mut hosts).await?;
         hosts::sort(&mut hosts);
         self.show(&hosts);
-        let ssh = Ssh::from_environment();
-        hosts::check(client, &ssh, &self, &mut hosts).await?;
+        let shell = Shell::from_environment();
+        hosts::check(client, &shell, &self, &mut hosts).await?;
         if self.dry_run {
             self.print_dry_run(&hosts);
             return Ok(change::unchanged());
@@ -93,7 +93,7 @@ impl RebootArgs {
         for (position, host) in hosts.iter().enumerate() {
             let turn = HostTurn {
                 client,
-                ssh: &ssh,
+                shell: &shell,
                 stop: &stop,
                 args: &self,
                 host,

@@ -9,8 +9,8 @@ pub mod boot;
 mod check;
 pub mod inspect;
 mod refill;
+pub mod shell;
 mod snapshots;
-pub mod ssh;
 mod steps;
 pub mod unseal;
 mod words;
@@ -27,7 +27,7 @@ use quorate_deployments::quoted;
 use quorate_model::{Goal, PeerAddress, PlanRequest, RecoveryMethod};
 use tokio::signal::unix::{SignalKind, signal};
 
-use self::{admission::Admitted, refill::Refill, ssh::Ssh, steps::RunState};
+use self::{admission::Admitted, refill::Refill, shell::Shell, steps::RunState};
 pub use self::{
     check::{Consent, target_of},
     steps::print_log,
@@ -154,7 +154,7 @@ impl Job {
     /// Carries out the plan with this ID, and then the refill. Returns the last plan, and prints no JSON.
     pub async fn run(
         &mut self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         id: &str,
         read: &ReadArgs,
@@ -165,9 +165,9 @@ impl Job {
         ));
         let must_clean_up = self.admitted.snapshot.is_some();
         let work = async {
-            let (plan, exit) = self.follow(ssh, waiter, id, read).await?;
+            let (plan, exit) = self.follow(shell, waiter, id, read).await?;
             let refilled = match exit {
-                Exit::Done => self.refill(ssh, waiter, &plan, read).await?,
+                Exit::Done => self.refill(shell, waiter, &plan, read).await?,
                 _ => None,
             };
             Ok::<_, CtlError>(refilled.unwrap_or((plan, exit)))
@@ -178,20 +178,20 @@ impl Job {
             result = Box::pin(work) => result,
         };
         waiter.hide_spinner();
-        self.discard_snapshots(ssh).await;
+        self.discard_snapshots(shell).await;
         result
             .map_err(|error| CtlError::Ended(error.print(), format!("to continue, run: {resume}")))
     }
 
     async fn follow(
         &mut self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         id: &str,
         read: &ReadArgs,
     ) -> Result<(Received<PlanResponse>, Exit), CtlError> {
         self.admitted.bind(id).map_err(refused)?;
-        progress::watch(waiter, id, Attendant::Runner(self, ssh), read).await
+        progress::watch(waiter, id, Attendant::Runner(self, shell), read).await
     }
 
     /// Whether it goes back to full size by itself.

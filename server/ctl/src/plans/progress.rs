@@ -31,7 +31,7 @@ use crate::{
     exit::Exit,
     member_command::{self, MemberVariables},
     output::{self, cell},
-    runner::{Job, ssh::Ssh},
+    runner::{Job, shell::Shell},
     show::ReadArgs,
     wait::Waiter,
 };
@@ -45,7 +45,7 @@ pub enum Attendant<'a> {
     /// `--exec`, with its command for each restart.
     Exec(&'a str),
     /// `--run`
-    Runner(&'a mut Job, &'a Ssh),
+    Runner(&'a mut Job, &'a Shell),
 }
 
 impl Attendant<'_> {
@@ -75,7 +75,7 @@ pub async fn follow(
     read: &ReadArgs,
 ) -> Result<Exit, CtlError> {
     let (plan, exit) = match attendant {
-        Attendant::Runner(job, ssh) => job.run(ssh, &mut waiter, id, read).await?,
+        Attendant::Runner(job, shell) => job.run(shell, &mut waiter, id, read).await?,
         other => watch(&mut waiter, id, other, read).await?,
     };
     if read.json {
@@ -111,8 +111,8 @@ pub async fn watch(
                 manual.filter(|(_, step)| attendant.leaves_to_person(step)),
             );
         }
-        if let Attendant::Runner(job, ssh) = &mut attendant {
-            Box::pin(job.attend(ssh, waiter, &plan)).await?;
+        if let Attendant::Runner(job, shell) = &mut attendant {
+            Box::pin(job.attend(shell, waiter, &plan)).await?;
         } else if let (Attendant::Exec(script), Some((position, step))) = (&attendant, manual)
             && is_restart(step)
             && attended != Some(position)

@@ -24,7 +24,7 @@ use crate::{
     exit::Exit,
     output,
     preview::{Outline, ask},
-    runner::{Job, RunArgs, ssh::Ssh},
+    runner::{Job, RunArgs, shell::Shell},
 };
 
 // Shared with `quorate recover`. No doc comment, because clap would show it as the help of both.
@@ -109,11 +109,11 @@ impl RecoveryArgs {
             }
         });
         unknown::warn(&preview);
-        let ssh = Ssh::from_environment();
+        let shell = Shell::from_environment();
         let mut job = None;
         if run.run && (args.dry_run || !outline.is_refused()) {
             let admitted = Job::admit(client, &cluster, &typed, &preview, run).await?;
-            job.insert(admitted).check(&ssh, &args.into()).await?;
+            job.insert(admitted).check(&shell, &args.into()).await?;
         }
         // The preview for a healthy cluster contains a refusal, and is its runbook.
         if args.dry_run {
@@ -132,7 +132,7 @@ impl RecoveryArgs {
         }
         let attendant = job
             .as_mut()
-            .map_or(Attendant::Person, |job| Attendant::Runner(job, &ssh));
+            .map_or(Attendant::Person, |job| Attendant::Runner(job, &shell));
         submit(client, goal, &preview, args, attendant).await
     }
 }

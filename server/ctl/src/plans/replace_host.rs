@@ -27,7 +27,7 @@ use crate::{
     preview::Outline,
     runner::{
         Job, RunArgs, failed, is_recent, misused,
-        ssh::{Ssh, is_host},
+        shell::{Shell, is_host},
     },
 };
 
@@ -93,9 +93,9 @@ impl HostReplacement<'_> {
                 );
             }
         }
-        let ssh = Ssh::from_environment();
+        let shell = Shell::from_environment();
         for job in &mut jobs {
-            job.check(&ssh, &args.into()).await?;
+            job.check(&shell, &args.into()).await?;
         }
         let worst = outlines.iter().max_by_key(|outline| outline.is_refused());
         let decided = worst
@@ -104,7 +104,7 @@ impl HostReplacement<'_> {
             .flatten();
         let (plans, exit) = match decided {
             Some(exit) => (parts.into_iter().map(|part| part.plan).collect(), exit),
-            None => self.carry_out(parts, jobs, &ssh).await.map_err(|error| {
+            None => self.carry_out(parts, jobs, &shell).await.map_err(|error| {
                 CtlError::Ended(
                     error.print(),
                     "to continue in all clusters, repeat this command".to_owned(),
@@ -120,7 +120,7 @@ impl HostReplacement<'_> {
         &self,
         parts: Vec<Part>,
         mut jobs: Vec<Job>,
-        ssh: &Ssh,
+        shell: &Shell,
     ) -> Result<(Vec<Received<PlanResponse>>, Exit), CtlError> {
         let (client, args) = (self.client, &self.args);
         let mut plans = Vec::new();
@@ -153,7 +153,7 @@ impl HostReplacement<'_> {
         for (position, plan) in plans.iter_mut().enumerate() {
             let waiter = &mut args.limit.waiter(client);
             if let Some(job) = jobs.get_mut(position) {
-                (*plan, exit) = job.run(ssh, waiter, &plan.id, &args.read).await?;
+                (*plan, exit) = job.run(shell, waiter, &plan.id, &args.read).await?;
             } else if args.wait {
                 (*plan, exit) =
                     progress::watch(waiter, &plan.id, Attendant::Person, &args.read).await?;

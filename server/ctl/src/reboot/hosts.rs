@@ -22,7 +22,7 @@ use super::{RebootArgs, turn::await_boot_id};
 use crate::{
     error::CtlError,
     maintenance::read_verdicts,
-    runner::{boot, failed, inspect::inspect, misused, refused, ssh::Ssh},
+    runner::{boot, failed, inspect::inspect, misused, refused, shell::Shell},
     wait::Waiter,
 };
 
@@ -93,12 +93,12 @@ impl RebootMember {
         MachineTask::new("reboot", self.addresses.clone(), action)
     }
 
-    async fn verify(&mut self, ssh: &Ssh, cluster: DeploymentResponse) -> Result<(), CtlError> {
+    async fn verify(&mut self, shell: &Shell, cluster: DeploymentResponse) -> Result<(), CtlError> {
         let Deployment::Systemd { unit } = &cluster.deployment else {
             return Ok(());
         };
         let host = &self.addresses.host;
-        let found = inspect(ssh, cluster.kind, unit, host)
+        let found = inspect(shell, cluster.kind, unit, host)
             .await
             .map_err(|error| error.report(host))?;
         quorate_inspection::verify(cluster.kind, &found, &self.task(MachineAction::Reboot))
@@ -269,7 +269,7 @@ pub fn sort(hosts: &mut [RebootHost]) {
 /// Looks at each host, and prints what the user must know. It changes nothing.
 pub async fn check(
     client: &ApiClient,
-    ssh: &Ssh,
+    shell: &Shell,
     args: &RebootArgs,
     hosts: &mut [RebootHost],
 ) -> Result<(), CtlError> {
@@ -284,9 +284,14 @@ pub async fn check(
         }
         let id = match host.open {
             Some(_) => {
-                await_boot_id(&mut Waiter::new(client, args.timeout.duration()), ssh, name).await?
+                await_boot_id(
+                    &mut Waiter::new(client, args.timeout.duration()),
+                    shell,
+                    name,
+                )
+                .await?
             }
-            None => boot::boot_id(ssh, name)
+            None => boot::boot_id(shell, name)
                 .await
                 .map_err(|error| error.report(name))?,
         };
@@ -296,7 +301,7 @@ pub async fn check(
                 "{other} and {name} are one machine. Name it once, and list its names under [[hosts]] in the configuration"
             )));
         }
-        check_services(client, ssh, args, host).await?;
+        check_services(client, shell, args, host).await?;
     }
     for warning in hosts
         .iter()
@@ -319,12 +324,12 @@ pub async fn check(
 
 async fn check_services(
     client: &ApiClient,
-    ssh: &Ssh,
+    shell: &Shell,
     args: &RebootArgs,
     host: &mut RebootHost,
 ) -> Result<(), CtlError> {
     let name = &host.name;
-    let server = ssh
+    let server = shell
         .run(name, FIND_SERVER)
         .await
         .map_err(|error| error.report(name))?;
@@ -339,7 +344,7 @@ async fn check_services(
                 name: member.cluster.to_string(),
             })
             .await?;
-        member.verify(ssh, cluster.value).await?;
+        member.verify(shell, cluster.value).await?;
         args.say(&match &member.service {
             Some((_, found)) => format!(
                 "{name}: {} runs {}, and starts at boot.",

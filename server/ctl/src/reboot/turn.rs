@@ -20,7 +20,7 @@ use crate::{
     exit::Exit,
     maintenance::{are_back, await_turn, state_line},
     output,
-    runner::{boot, failed, print_log, refused, ssh::Ssh, target_of, unseal},
+    runner::{boot, failed, print_log, refused, shell::Shell, target_of, unseal},
     wait::Waiter,
 };
 
@@ -30,7 +30,7 @@ const CHECK_SERVICES_EVERY: Duration = Duration::from_secs(20);
 /// What the reboot of one host needs.
 pub struct HostTurn<'a> {
     pub client: &'a ApiClient,
-    pub ssh: &'a Ssh,
+    pub shell: &'a Shell,
     pub stop: &'a CancellationToken,
     pub args: &'a RebootArgs,
     pub host: &'a RebootHost,
@@ -77,7 +77,7 @@ impl HostTurn<'_> {
         };
         for found in self.host.installations() {
             self.stop
-                .run_until_cancelled(print_log(self.ssh, &self.host.name, &found.unit))
+                .run_until_cancelled(print_log(self.shell, &self.host.name, &found.unit))
                 .await;
         }
         let stopped = self.stopped(&error);
@@ -138,7 +138,10 @@ impl HostTurn<'_> {
             let script = quorate_deployments::before(&job, command);
             let _spinner = output::progress::spinner(Duration::ZERO);
             let result = self
-                .in_time("--before has not ended", self.ssh.run(host, script.body()))
+                .in_time(
+                    "--before has not ended",
+                    self.shell.run(host, script.body()),
+                )
                 .await?;
             result.map_err(|error| error.report(host))?.print(host);
         }
@@ -166,7 +169,7 @@ impl HostTurn<'_> {
         let host = &self.host.name;
         let mut waiter = self.waiter();
         loop {
-            let id = await_boot_id(&mut waiter, self.ssh, host).await?;
+            let id = await_boot_id(&mut waiter, self.shell, host).await?;
             if granted.boot_id.as_ref().is_some_and(|old| *old != id) {
                 return Ok(id);
             }
@@ -175,7 +178,7 @@ impl HostTurn<'_> {
                 self.say("rebooting");
                 let _spinner = output::progress::spinner(Duration::ZERO);
                 return self
-                    .in_time("it has no new boot ID", boot::reboot(self.ssh, host, &id))
+                    .in_time("it has no new boot ID", boot::reboot(self.shell, host, &id))
                     .await?;
             }
         }
@@ -276,7 +279,7 @@ impl HostTurn<'_> {
             if let Some((cluster, found)) = &member.service
                 && quorate_inspection::verify(cluster.kind, found, &task).is_ok()
             {
-                unseal::prompt(self.ssh, &target_of(cluster, Some(found)), &task).await;
+                unseal::prompt(self.shell, &target_of(cluster, Some(found)), &task).await;
             }
             waiter.report(&unseal::request(&task));
             std::future::pending::<()>().await;
@@ -315,7 +318,7 @@ impl HostTurn<'_> {
         let host = &self.host.name;
         for unit in self.host.installations().map(|found| &found.unit) {
             if self
-                .ssh
+                .shell
                 .run(
                     host,
                     &format!("systemctl is-failed --quiet -- {}", quoted(unit)),
@@ -361,11 +364,11 @@ impl HostTurn<'_> {
 /// The boot ID of a host that may be rebooting.
 pub async fn await_boot_id(
     waiter: &mut Waiter<'_>,
-    ssh: &Ssh,
+    shell: &Shell,
     host: &str,
 ) -> Result<String, CtlError> {
     loop {
-        match boot::boot_id(ssh, host).await {
+        match boot::boot_id(shell, host).await {
             Err(error) if error.is_disconnected() && waiter.pause().await => {
                 waiter.report(&format!("waiting for {host}: {error}"));
                 tokio::time::sleep(RETRY_AFTER).await;

@@ -9,7 +9,7 @@ use quorate_model::{
     PlanStepState, RecoveryStep, Task,
 };
 
-use super::ssh::is_host;
+use super::shell::is_host;
 
 /// Stands for the ID in the scripts of a preview.
 pub const NO_ID: &str = "PLAN-ID";

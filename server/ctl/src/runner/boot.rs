@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::{
     failed, refused,
-    ssh::{Ssh, SshError},
+    shell::{Shell, ShellError},
 };
 use crate::error::CtlError;
 
@@ -13,13 +13,13 @@ const BOOTS_WITHIN: Duration = Duration::from_secs(30 * 60);
 const TRY_EVERY: Duration = Duration::from_secs(2);
 
 /// It changes with each boot of `host`.
-pub async fn boot_id(ssh: &Ssh, host: &str) -> Result<String, SshError> {
-    let output = ssh
+pub async fn boot_id(shell: &Shell, host: &str) -> Result<String, ShellError> {
+    let output = shell
         .send(host, &format!("cat {BOOT_ID_FILE}"), tokio::io::empty())
         .await?;
     match output.stdout.trim() {
         id if is_boot_id(id) => Ok(id.to_owned()),
-        _ => Err(SshError::Failed { output }),
+        _ => Err(ShellError::Failed { output }),
     }
 }
 
@@ -41,20 +41,24 @@ pub fn refuse_own(host: &str, id: &str) -> Result<(), CtlError> {
 }
 
 /// Reboots `host` if it still has the boot ID `old`, and waits for its new one.
-pub async fn reboot(ssh: &Ssh, host: &str, old: &str) -> Result<String, CtlError> {
+pub async fn reboot(shell: &Shell, host: &str, old: &str) -> Result<String, CtlError> {
     refuse_own(host, old)?;
     if !is_boot_id(old) {
         return Err(refused(format!("the boot ID of {host} is not valid")));
     }
-    match ssh.run(host, quorate_deployments::reboot(old).body()).await {
-        Ok(_) | Err(SshError::ConnectionLost) => {}
+    match shell
+        .run(host, quorate_deployments::reboot(old).body())
+        .await
+    {
+        Ok(_) | Err(ShellError::ConnectionLost) => {}
         // The shutdown can end the script, which then prints no cause.
-        Err(SshError::Failed { output }) if matches!(output.stderr.trim(), "" | "Terminated") => {}
+        Err(ShellError::Failed { output }) if matches!(output.stderr.trim(), "" | "Terminated") => {
+        }
         Err(error) => return Err(error.report(host)),
     }
     let began = Instant::now();
     while began.elapsed() < BOOTS_WITHIN {
-        match boot_id(ssh, host).await {
+        match boot_id(shell, host).await {
             Ok(new) if new != old => return Ok(new),
             _ => tokio::time::sleep(TRY_EVERY).await,
         }

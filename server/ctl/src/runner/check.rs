@@ -17,7 +17,7 @@ use super::{
     boot, failed,
     inspect::{InspectError, inspect},
     misused, refused,
-    ssh::{Ssh, SshError},
+    shell::{Shell, ShellError},
     words::describe,
 };
 use crate::{change::ChangeArgs, error::CtlError, output, preview::ask, show::print_script};
@@ -42,17 +42,17 @@ impl From<&ChangeArgs> for Consent {
 
 /// Why the work on a host has failed.
 pub(super) enum HostError {
-    Ssh(String, SshError),
+    Shell(String, ShellError),
     Other(CtlError),
 }
 
 impl HostError {
-    pub(super) fn on(host: &str) -> impl Fn(SshError) -> Self {
-        move |error| Self::Ssh(host.to_owned(), error)
+    pub(super) fn on(host: &str) -> impl Fn(ShellError) -> Self {
+        move |error| Self::Shell(host.to_owned(), error)
     }
 
     pub(super) const fn is_disconnected(&self) -> bool {
-        matches!(self, Self::Ssh(_, error) if error.is_disconnected())
+        matches!(self, Self::Shell(_, error) if error.is_disconnected())
     }
 }
 
@@ -65,7 +65,7 @@ impl From<CtlError> for HostError {
 impl From<HostError> for CtlError {
     fn from(error: HostError) -> Self {
         match error {
-            HostError::Ssh(host, error) => error.report(&host),
+            HostError::Shell(host, error) => error.report(&host),
             HostError::Other(error) => error,
         }
     }
@@ -73,18 +73,18 @@ impl From<HostError> for CtlError {
 
 impl Job {
     /// Inspects the hosts, and checks each remaining task there. It changes nothing. A dry run prints the scripts.
-    pub async fn check(&mut self, ssh: &Ssh, consent: &Consent) -> Result<(), CtlError> {
+    pub async fn check(&mut self, shell: &Shell, consent: &Consent) -> Result<(), CtlError> {
         self.consent = *consent;
         if let Deployment::Custom(templates) = &self.deployment.deployment
             && (self.admitted.tasks().next().is_some() || self.refill.is_some())
         {
             confirm_templates(templates, consent)?;
         }
-        self.check_hosts(ssh).await?;
-        self.check_refill(ssh).await
+        self.check_hosts(shell).await?;
+        self.check_refill(shell).await
     }
 
-    pub(super) async fn check_hosts(&mut self, ssh: &Ssh) -> Result<(), CtlError> {
+    pub(super) async fn check_hosts(&mut self, shell: &Shell) -> Result<(), CtlError> {
         let mut remaining = self.admitted.steps.clone();
         remaining.retain(|step| step.is_remaining);
         let mut seen = BTreeSet::new();
@@ -92,14 +92,14 @@ impl Job {
             .iter()
             .filter_map(|step| Some(&step.task()?.member.host));
         for host in hosts.filter(|host| seen.insert(*host)) {
-            let found = match self.look_at(ssh, host).await {
-                Err(HostError::Ssh(_, error @ SshError::Unreachable(_)))
+            let found = match self.look_at(shell, host).await {
+                Err(HostError::Shell(_, error @ ShellError::Unreachable(_)))
                     if self.admitted.only_keeps_off(host) =>
                 {
                     self.declare_gone(host, &error)?;
                     continue;
                 }
-                Err(HostError::Ssh(_, error @ SshError::Unreachable(_)))
+                Err(HostError::Shell(_, error @ ShellError::Unreachable(_)))
                     if self.admitted.snapshot.is_some() =>
                 {
                     return Err(refused(format!(
@@ -111,7 +111,7 @@ impl Job {
             print_installation(found.as_ref());
             for step in &remaining {
                 if let Some(task) = step.task().filter(|task| task.member.host == *host) {
-                    self.check_task(ssh, task, step.typed_name.as_deref(), found.as_ref())
+                    self.check_task(shell, task, step.typed_name.as_deref(), found.as_ref())
                         .await?;
                 }
             }
@@ -121,7 +121,7 @@ impl Job {
 
     pub(super) async fn check_task(
         &self,
-        ssh: &Ssh,
+        shell: &Shell,
         task: &MachineTask,
         typed_name: Option<&str>,
         found: Option<&Installation>,
@@ -132,7 +132,7 @@ impl Job {
             return Ok(());
         }
         if task.action == MachineAction::Reboot {
-            let id = boot::boot_id(ssh, host)
+            let id = boot::boot_id(shell, host)
                 .await
                 .map_err(HostError::on(host))?;
             boot::refuse_own(host, &id)?;
@@ -140,8 +140,8 @@ impl Job {
         }
         if let Some(installation) = found {
             let check = self.script_of(&task.as_check(), typed_name, found)?;
-            match ssh.run(host, check.body()).await {
-                Err(SshError::Failed { output }) => {
+            match shell.run(host, check.body()).await {
+                Err(ShellError::Failed { output }) => {
                     output.print(host);
                     return Err(refused(format!(
                         "the check of this task has failed: {}",
@@ -185,7 +185,7 @@ impl Job {
         Ok(())
     }
 
-    fn declare_gone(&mut self, host: &str, error: &SshError) -> Result<(), CtlError> {
+    fn declare_gone(&mut self, host: &str, error: &ShellError) -> Result<(), CtlError> {
         output::print_error(format!("{host}: {error}"));
         let is_declared = self.args.gone.iter().any(|typed| names_host(typed, host));
         let advice = format!(
@@ -209,19 +209,19 @@ impl Job {
     /// The installation on `host`. With custom commands there is none, and it only tests ssh and sudo.
     pub(super) async fn look_at(
         &self,
-        ssh: &Ssh,
+        shell: &Shell,
         host: &str,
     ) -> Result<Option<Installation>, HostError> {
         match &self.deployment.deployment {
-            Deployment::Custom(_) => ssh
+            Deployment::Custom(_) => shell
                 .run(host, ":")
                 .await
                 .map(|_| None)
                 .map_err(HostError::on(host)),
             Deployment::Systemd { unit } => {
-                match inspect(ssh, self.deployment.kind, unit, host).await {
+                match inspect(shell, self.deployment.kind, unit, host).await {
                     Ok(installation) => Ok(Some(installation)),
-                    Err(InspectError::Ssh(error)) => Err(HostError::on(host)(error)),
+                    Err(InspectError::Shell(error)) => Err(HostError::on(host)(error)),
                     Err(InspectError::Refused(cause)) => {
                         Err(refused(format!("{host}: {cause}")).into())
                     }

@@ -12,14 +12,14 @@ use quorate_inspection::InspectionRefusal;
 use quorate_model::{Deployment, Installation, Kind, PeerAddress};
 use serde_json::json;
 
-use super::ssh::{Ssh, SshError};
+use super::shell::{Shell, ShellError};
 use crate::{error::CtlError, exit::Exit, output, show::ReadArgs};
 
 /// Why a host has no installation. The message does not name the host.
 #[derive(Debug, thiserror::Error)]
 pub enum InspectError {
     #[error(transparent)]
-    Ssh(SshError),
+    Shell(ShellError),
     #[error("{0}")]
     Refused(String),
 }
@@ -34,7 +34,7 @@ impl InspectError {
     /// Prints the errors of a failed script, and returns the error that ends the command.
     pub fn report(self, host: &str) -> CtlError {
         match self {
-            Self::Ssh(error) => error.report(host),
+            Self::Shell(error) => error.report(host),
             Self::Refused(text) => CtlError::Ended(Exit::Refused, format!("{host}: {text}")),
         }
     }
@@ -42,19 +42,19 @@ impl InspectError {
 
 /// Finds out how `unit` is installed on `host`. Changes nothing.
 pub async fn inspect(
-    ssh: &Ssh,
+    shell: &Shell,
     kind: Kind,
     unit: &str,
     host: &str,
 ) -> Result<Installation, InspectError> {
     let run = |script: String| async move {
-        let result = ssh.run(host, &script).await;
+        let result = shell.run(host, &script).await;
         result.map(|output| output.stdout).map_err(|mut error| {
-            if let SshError::Failed { output } = &mut error {
+            if let ShellError::Failed { output } = &mut error {
                 // It has the service's secrets.
                 output.stdout.clear();
             }
-            InspectError::Ssh(error)
+            InspectError::Shell(error)
         })
     };
     quorate_inspection::inspect(kind, unit, host, run).await
@@ -91,12 +91,12 @@ impl InspectArgs {
             self.hosts
         };
         output::print_error(format!("Inspecting {unit} on {}.", hosts.join(", ")));
-        let ssh = Ssh::from_environment();
+        let shell = Shell::from_environment();
         let mut exit = Exit::Done;
         let mut installations = Vec::new();
         let mut failures = Vec::new();
         for host in &hosts {
-            match inspect(&ssh, cluster.kind, unit, host).await {
+            match inspect(&shell, cluster.kind, unit, host).await {
                 Ok(installation) => {
                     if !self.read.json {
                         print(&installation);

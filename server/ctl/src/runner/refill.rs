@@ -17,7 +17,7 @@ use super::{
     admission::{self, Admitted, host_of_entry, names_host},
     check::print_installation,
     misused, refused,
-    ssh::{Ssh, is_host},
+    shell::{Shell, is_host},
     steps::RunState,
 };
 use crate::{
@@ -86,7 +86,7 @@ impl Refill {
 
 impl Job {
     /// There is no plan yet, so it checks a join with the addresses that each host has in its settings.
-    pub(super) async fn check_refill(&self, ssh: &Ssh) -> Result<(), CtlError> {
+    pub(super) async fn check_refill(&self, shell: &Shell) -> Result<(), CtlError> {
         let tasks = || self.admitted.tasks().map(|(_, task)| task);
         let peers: Option<&Vec<TaskPeer>> = tasks().find_map(|task| match &task.action {
             MachineAction::Rebuild { peers, .. } => Some(peers),
@@ -98,7 +98,7 @@ impl Job {
             .filter(|refill| !refill.has_begun)
             .flat_map(Refill::hosts)
         {
-            let Some(found) = self.look_at(ssh, host).await? else {
+            let Some(found) = self.look_at(shell, host).await? else {
                 continue;
             };
             print_installation(Some(&found));
@@ -115,7 +115,7 @@ impl Job {
                 is_name_chosen: false,
             };
             self.check_task(
-                ssh,
+                shell,
                 &MachineTask::new(admission::NO_ID, member, join),
                 None,
                 Some(&found),
@@ -128,7 +128,7 @@ impl Job {
     /// Starts the second plan, or continues it. `None` if there is nothing to add.
     pub(super) async fn refill(
         &self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         recovery: &PlanResponse,
         read: &ReadArgs,
@@ -178,7 +178,7 @@ impl Job {
         waiter.hide_spinner();
         output::print_error(format!("quorate: going on to {} voters", refill.voters));
         job.print_tasks();
-        job.check_hosts(ssh).await?;
+        job.check_hosts(shell).await?;
         if plan.id.is_empty() {
             request.digest = Some(plan.digest);
             let (client, key) = (waiter.client(), format!("{:032x}", rand::random::<u128>()));
@@ -187,7 +187,7 @@ impl Job {
                 .await?
                 .value;
         }
-        job.follow(ssh, waiter, &plan.id, read).await.map(Some)
+        job.follow(shell, waiter, &plan.id, read).await.map(Some)
     }
 }
 

@@ -12,7 +12,7 @@ use quorate_model::MachineTask;
 use reqwest::Body;
 use tokio_util::io::StreamReader;
 
-use super::{Job, admission::StepWork, check::HostError, failed, ssh::Ssh};
+use super::{Job, admission::StepWork, check::HostError, failed, shell::Shell};
 use crate::{error::CtlError, output, snapshots::content};
 
 impl Job {
@@ -40,7 +40,7 @@ impl Job {
     /// Sends the snapshot for each task from this index on that lacks it. An earlier run has discarded its copies.
     pub(super) async fn send_snapshots(
         &mut self,
-        ssh: &Ssh,
+        shell: &Shell,
         client: &ApiClient,
         from: usize,
     ) -> Result<(), HostError> {
@@ -63,7 +63,7 @@ impl Job {
             let parts = parts
                 .map_ok(Cursor::new)
                 .inspect_err(|error: &io::Error| failure = Some(error.to_string()));
-            let sent = ssh
+            let sent = shell
                 .send(host, &receive_snapshot(task), StreamReader::new(parts))
                 .await;
             if let Some(cause) = failure {
@@ -86,14 +86,14 @@ impl Job {
     }
 
     /// Also removes what a killed runner has left.
-    pub(super) async fn discard_snapshots(&self, ssh: &Ssh) {
+    pub(super) async fn discard_snapshots(&self, shell: &Shell) {
         for (_, task) in self
             .admitted
             .tasks()
             .filter(|(_, task)| needs_snapshot(task))
         {
             let host = &task.member.host;
-            if let Err(error) = ssh
+            if let Err(error) = shell
                 .send(host, &discard_snapshot(task), tokio::io::empty())
                 .await
             {

@@ -24,7 +24,7 @@ use super::{
     boot,
     check::HostError,
     failed, refused,
-    ssh::Ssh,
+    shell::Shell,
     unseal,
     words::describe,
 };
@@ -175,10 +175,11 @@ async fn unless_conflict<T>(
     }
 }
 
-async fn run_script(ssh: &Ssh, host: &str, body: &str) -> Result<(), HostError> {
+async fn run_script(shell: &Shell, host: &str, body: &str) -> Result<(), HostError> {
     let _spinner = output::progress::spinner(Duration::ZERO);
     // It says where the former data is.
-    ssh.run(host, body)
+    shell
+        .run(host, body)
         .await
         .map_err(HostError::on(host))?
         .print(host);
@@ -198,13 +199,13 @@ impl Job {
     /// Does what `plan` waits for, if it is part of this job.
     pub async fn attend(
         &mut self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         plan: &PlanResponse,
     ) -> Result<(), CtlError> {
         self.admitted.require_unchanged(plan).map_err(refused)?;
         if plan.state.is_active() || plan.state == PlanState::Succeeded {
-            self.enable_joined(ssh, waiter, plan).await?;
+            self.enable_joined(shell, waiter, plan).await?;
         }
         if let Some(id) = self
             .state
@@ -246,9 +247,9 @@ impl Job {
         let is_restart = matches!(action, Some(Action::Restart | Action::Reboot));
         let is_due = is_waiting || (is_restart && step.claimed);
         match turn {
-            _ if is_waiting && needs_keys => self.unseal(ssh, waiter, plan, step).await?,
+            _ if is_waiting && needs_keys => self.unseal(shell, waiter, plan, step).await?,
             Some(turn) if is_due && !(is_done && step.claimed) => {
-                self.carry_out(ssh, waiter, turn).await?;
+                self.carry_out(shell, waiter, turn).await?;
                 self.state.progress = None;
                 return Ok(());
             }
@@ -267,7 +268,7 @@ impl Job {
         }
         if waited > STALLED_AFTER {
             self.state.progress = None;
-            self.explain_stall(ssh, waiter, turn.filter(|_| is_done), needs_keys)
+            self.explain_stall(shell, waiter, turn.filter(|_| is_done), needs_keys)
                 .await?;
         }
         Ok(())
@@ -276,16 +277,16 @@ impl Job {
     /// Scripts take a lock on their host and record their work, so a lost connection only means another attempt.
     async fn carry_out(
         &mut self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         turn: Turn<'_>,
     ) -> Result<(), CtlError> {
         let mut lost_at = None;
         loop {
             waiter.hide_spinner();
-            match self.attempt(ssh, waiter, turn).await {
+            match self.attempt(shell, waiter, turn).await {
                 Ok(()) => return Ok(()),
-                Err(HostError::Ssh(host, error))
+                Err(HostError::Shell(host, error))
                     if error.is_disconnected()
                         && lost_at.get_or_insert_with(Instant::now).elapsed()
                             < RECONNECTS_WITHIN =>
@@ -299,16 +300,16 @@ impl Job {
                     });
                     tokio::time::sleep(RETRY_AFTER).await;
                 }
-                Err(HostError::Ssh(host, error)) if error.is_disconnected() => {
+                Err(HostError::Shell(host, error)) if error.is_disconnected() => {
                     let text = format!(
                         "{host}: {error}. The result of step {} is unknown",
                         turn.number
                     );
                     return Err(CtlError::Ended(crate::Exit::OutcomeUnknown, text));
                 }
-                Err(HostError::Ssh(host, error)) => {
+                Err(HostError::Shell(host, error)) => {
                     let error = error.report(&host);
-                    self.print_log(ssh, &host).await;
+                    self.print_log(shell, &host).await;
                     return Err(error);
                 }
                 Err(HostError::Other(error)) => return Err(error),
@@ -318,7 +319,7 @@ impl Job {
 
     async fn attempt(
         &mut self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         turn: Turn<'_>,
     ) -> Result<(), HostError> {
@@ -330,8 +331,8 @@ impl Job {
                 self.gone.remove(&task.member.host);
             }
             if !self.gone.contains(&task.member.host) {
-                self.send_snapshots(ssh, client, turn.index).await?;
-                return self.run_task(ssh, waiter, turn, task).await;
+                self.send_snapshots(shell, client, turn.index).await?;
+                return self.run_task(shell, waiter, turn, task).await;
             }
         }
         if turn.claim(waiter, None).await?.is_none() {
@@ -343,7 +344,7 @@ impl Job {
                 turn.report(waiter, None, TaskResult::Gone).await?;
             }
             StepWork::Fetch => {
-                let sent = self.send_snapshots(ssh, client, turn.index).await;
+                let sent = self.send_snapshots(shell, client, turn.index).await;
                 turn.reported(waiter, None, sent).await?;
             }
             StepWork::Upload => {
@@ -358,16 +359,16 @@ impl Job {
     /// Nothing slow comes between a claim and its script.
     async fn run_task(
         &mut self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         turn: Turn<'_>,
         task: &MachineTask,
     ) -> Result<(), HostError> {
         let host = &task.member.host;
-        let mut found = self.verified(ssh, turn.index, task).await?;
+        let mut found = self.verified(shell, turn.index, task).await?;
         let boot_id = match task.action {
             Action::Reboot => Some(
-                boot::boot_id(ssh, host)
+                boot::boot_id(shell, host)
                     .await
                     .map_err(HostError::on(host))?,
             ),
@@ -382,7 +383,7 @@ impl Job {
         if let Some(command) = self.args.before.as_ref().filter(|_| claimed.is_some()) {
             output::print_error(format!("  {host}: {command}"));
             let result = run_script(
-                ssh,
+                shell,
                 host,
                 quorate_deployments::before(&task.job, command).body(),
             )
@@ -390,7 +391,7 @@ impl Job {
             turn.reported(waiter, Some(TaskPart::Before), result)
                 .await?;
             // It may have changed the installation, and have taken long.
-            found = self.verified(ssh, turn.index, task).await?;
+            found = self.verified(shell, turn.index, task).await?;
             claimed = turn.claim(waiter, boot_id.as_ref()).await?;
             self.state.unused_maintenance = maintenance.clone().filter(|_| claimed.is_none());
         }
@@ -411,12 +412,12 @@ impl Job {
                     .boot_id
                     .unwrap_or(present);
                 let _spinner = output::progress::spinner(Duration::ZERO);
-                boot::reboot(ssh, host, &old)
+                boot::reboot(shell, host, &old)
                     .await
                     .map(Some)
                     .map_err(HostError::from)
             }
-            None => run_script(ssh, host, script.body()).await.map(|()| None),
+            None => run_script(shell, host, script.body()).await.map(|()| None),
         };
         let boot_id = turn.reported(waiter, None, result).await?;
         self.admitted.mark_done(turn.index);
@@ -440,11 +441,11 @@ impl Job {
     /// Inspects the host of the step at `index` again, and fails unless it fits `task`.
     async fn verified(
         &self,
-        ssh: &Ssh,
+        shell: &Shell,
         index: usize,
         task: &MachineTask,
     ) -> Result<Option<Installation>, HostError> {
-        let found = self.look_at(ssh, &task.member.host).await?;
+        let found = self.look_at(shell, &task.member.host).await?;
         let typed_name = self
             .admitted
             .steps
@@ -457,7 +458,7 @@ impl Job {
     /// A member that somebody else has started, or that has joined by itself, must survive a reboot too.
     async fn enable_joined(
         &mut self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         plan: &PlanResponse,
     ) -> Result<(), HostError> {
@@ -468,7 +469,7 @@ impl Job {
                 && !join.is_check
                 && !self.admitted.has_done(index)
                 && self.state.examined.insert(index)
-                && let Some(found) = self.look_at(ssh, &join.member.host).await?
+                && let Some(found) = self.look_at(shell, &join.member.host).await?
                 && found.is_running
                 && !found.starts_at_boot
             {
@@ -478,7 +479,7 @@ impl Job {
                 };
                 let script = self.script_of(&start, None, Some(&found))?;
                 output::print_error(format!("  {}", describe(&start)));
-                let result = run_script(ssh, &start.member.host, script.body()).await;
+                let result = run_script(shell, &start.member.host, script.body()).await;
                 turn.reported(waiter, Some(TaskPart::Start), result).await?;
             }
         }
@@ -488,7 +489,7 @@ impl Job {
     /// The server only points to a shown member. With an address of its choice, it would get the keys.
     async fn unseal(
         &self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         plan: &PlanResponse,
         step: &PlanStepResponse,
@@ -514,10 +515,10 @@ impl Job {
             ..shown.clone()
         };
         waiter.hide_spinner();
-        let found = self.verified(ssh, turn.index, &task).await?;
+        let found = self.verified(shell, turn.index, &task).await?;
         let target = self.target(found.as_ref());
         let has_gone_on = tokio::select! {
-            () = unseal::prompt(ssh, &target, &task) => false,
+            () = unseal::prompt(shell, &target, &task) => false,
             has_gone_on = end_of_wait(waiter.client(), plan) => has_gone_on,
         };
         let result = if has_gone_on {
@@ -531,7 +532,7 @@ impl Job {
     /// Fails if only another run of the script of `done`, the current step, can help.
     async fn explain_stall(
         &mut self,
-        ssh: &Ssh,
+        shell: &Shell,
         waiter: &mut Waiter<'_>,
         done: Option<Turn<'_>>,
         needs_keys: bool,
@@ -544,7 +545,7 @@ impl Job {
             return Ok(());
         };
         let host = &task.member.host;
-        let (state, is_running) = match self.look_at(ssh, host).await {
+        let (state, is_running) = match self.look_at(shell, host).await {
             Ok(Some(found)) if !found.is_running => ("its service does not run", false),
             Ok(_) if needs_keys => return Ok(()),
             Ok(_) => ("Quorate does not see the result", true),
@@ -554,7 +555,7 @@ impl Job {
             "the plan still waits after the task {} on {host}: {state}",
             task.action.name()
         );
-        self.print_log(ssh, host).await;
+        self.print_log(shell, host).await;
         if done.is_some_and(|turn| !is_running || turn.step.needs_confirmation) {
             return Err(failed(text));
         }
@@ -563,20 +564,20 @@ impl Job {
         Ok(())
     }
 
-    async fn print_log(&self, ssh: &Ssh, host: &str) {
+    async fn print_log(&self, shell: &Shell, host: &str) {
         if let Deployment::Systemd { unit } = &self.deployment.deployment {
-            print_log(ssh, host, unit).await;
+            print_log(shell, host, unit).await;
         }
     }
 }
 
 /// Prints the last log lines of `unit`, if `host` responds.
-pub async fn print_log(ssh: &Ssh, host: &str, unit: &str) {
+pub async fn print_log(shell: &Shell, host: &str, unit: &str) {
     let command = format!(
         "journalctl --no-pager --quiet --lines=20 --unit={}",
         quoted(unit)
     );
-    if let Ok(log) = ssh.run(host, &command).await {
+    if let Ok(log) = shell.run(host, &command).await {
         output::print_error(format!("The last log lines of {unit} on {host}:"));
         log.print(host);
     }

@@ -9,7 +9,7 @@ use quorate_deployments::{Target, script};
 use quorate_model::MachineTask;
 use rustix::termios::{OptionalActions, Termios, tcgetattr, tcsetattr};
 
-use super::ssh::Ssh;
+use super::shell::Shell;
 use crate::output;
 
 const RETRY_AFTER: Duration = Duration::from_secs(2);
@@ -18,7 +18,7 @@ const NOTICED_WITHIN: Duration = Duration::from_secs(20);
 
 /// Opens the member's prompt again and again. Returns only if it cannot, as without a terminal. Drop the future
 /// when the member is unsealed: that closes the prompt, if somebody else was faster.
-pub async fn prompt(ssh: &Ssh, target: &Target<'_>, task: &MachineTask) {
+pub async fn prompt(shell: &Shell, target: &Target<'_>, task: &MachineTask) {
     let script = script(task, target);
     if !io::stdin().is_terminal() || script.has_placeholder() {
         return;
@@ -31,7 +31,7 @@ pub async fn prompt(ssh: &Ssh, target: &Target<'_>, task: &MachineTask) {
             member.name, member.host
         ));
         let mut saved = SavedTerminal(tcgetattr(io::stdin()).ok());
-        let result = ssh.run_on_terminal(&member.host, script.body()).await;
+        let result = shell.run_on_terminal(&member.host, script.body()).await;
         saved.0 = None;
         if let Err(error) = &result {
             output::print_error(format!("quorate: {}: {error}", member.host));

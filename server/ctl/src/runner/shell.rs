@@ -52,7 +52,7 @@ impl ScriptOutput {
 
 /// Why a script has not succeeded.
 #[derive(Debug, thiserror::Error)]
-pub enum SshError {
+pub enum ShellError {
     /// The host name is not plain, or this machine cannot start `ssh`.
     #[error("{0}")]
     NotStarted(String),
@@ -68,7 +68,7 @@ pub enum SshError {
     Failed { output: ScriptOutput },
 }
 
-impl SshError {
+impl ShellError {
     /// Whether another attempt may reach the host.
     pub const fn is_disconnected(&self) -> bool {
         matches!(self, Self::Unreachable(_) | Self::ConnectionLost)
@@ -88,13 +88,13 @@ impl SshError {
 }
 
 /// The user's `ssh`, or the command line in `QUORATE_SSH`.
-pub struct Ssh {
+pub struct Shell {
     command_line: String,
     /// For sudo. A host gets only the one that was typed for it.
     passwords: Mutex<BTreeMap<String, Secret>>,
 }
 
-impl Ssh {
+impl Shell {
     pub fn from_environment() -> Self {
         let own = std::env::var("QUORATE_SSH").ok();
         let own = own.filter(|line| !line.trim().is_empty());
@@ -105,7 +105,7 @@ impl Ssh {
     }
 
     /// Runs `body` as root. On a terminal, it asks once for each host whose sudo needs a password.
-    pub async fn run(&self, host: &str, body: &str) -> Result<ScriptOutput, SshError> {
+    pub async fn run(&self, host: &str, body: &str) -> Result<ScriptOutput, ShellError> {
         let body = format!("echo {STARTED}; exec </dev/null\n{body}");
         let mut asked = 0;
         loop {
@@ -118,11 +118,11 @@ impl Ssh {
                 .capture(host, &as_root(sudo), &body, input.as_bytes())
                 .await
             {
-                Err(SshError::NoSudo(cause))
+                Err(ShellError::NoSudo(cause))
                     if asked < PASSWORD_ATTEMPTS && io::stdin().is_terminal() =>
                 {
                     let password = output::progress::above(|| ask_password(host));
-                    let password = password.map_err(|_| SshError::NoSudo(cause))?;
+                    let password = password.map_err(|_| ShellError::NoSudo(cause))?;
                     self.passwords.lock().insert(host.to_owned(), password);
                     asked += 1;
                 }
@@ -132,13 +132,13 @@ impl Ssh {
     }
 
     /// Runs `body` as root, and gives it the terminal. What the user types does not pass through Quorate.
-    pub async fn run_on_terminal(&self, host: &str, body: &str) -> Result<(), SshError> {
+    pub async fn run_on_terminal(&self, host: &str, body: &str) -> Result<(), ShellError> {
         let mut command = self.command(host, "-t", &as_root(""), body)?;
         let status = command.stdout(io::stderr()).status().await;
         match status.map_err(not_started)? {
             status if status.success() => Ok(()),
-            status if is_disconnected(status) => Err(SshError::ConnectionLost),
-            _ => Err(SshError::Failed {
+            status if is_disconnected(status) => Err(ShellError::ConnectionLost),
+            _ => Err(ShellError::Failed {
                 output: ScriptOutput::default(),
             }),
         }
@@ -150,7 +150,7 @@ impl Ssh {
         host: &str,
         body: &str,
         input: impl AsyncRead,
-    ) -> Result<ScriptOutput, SshError> {
+    ) -> Result<ScriptOutput, ShellError> {
         self.capture(host, &format!("echo {STARTED}"), body, input)
             .await
     }
@@ -161,7 +161,7 @@ impl Ssh {
         prelude: &str,
         body: &str,
         input: impl AsyncRead,
-    ) -> Result<ScriptOutput, SshError> {
+    ) -> Result<ScriptOutput, ShellError> {
         let mut child = self
             .command(host, "-T", &format!("echo {CONNECTED}; {prelude}"), body)?
             .stdin(Stdio::piped())
@@ -189,9 +189,9 @@ impl Ssh {
         terminal: &str,
         prelude: &str,
         body: &str,
-    ) -> Result<Command, SshError> {
+    ) -> Result<Command, ShellError> {
         if !is_host(host) {
-            return Err(SshError::NotStarted(
+            return Err(ShellError::NotStarted(
                 "this is not the name or the address of a host".to_owned(),
             ));
         }
@@ -242,8 +242,8 @@ fn word(text: &str) -> String {
     quoted + "'"
 }
 
-fn not_started(cause: impl std::fmt::Display) -> SshError {
-    SshError::NotStarted(format!(
+fn not_started(cause: impl std::fmt::Display) -> ShellError {
+    ShellError::NotStarted(format!(
         "cannot run ssh ({cause}). Check PATH and QUORATE_SSH"
     ))
 }
@@ -253,7 +253,7 @@ fn is_disconnected(status: ExitStatus) -> bool {
     status.code().is_none_or(|code| code > 128)
 }
 
-fn result_of(status: ExitStatus, stdout: &str, stderr: String) -> Result<ScriptOutput, SshError> {
+fn result_of(status: ExitStatus, stdout: &str, stderr: String) -> Result<ScriptOutput, ShellError> {
     // Before the mark is what the login shell prints.
     let own = stdout
         .split_once(&format!("{STARTED}\n"))
@@ -263,12 +263,12 @@ fn result_of(status: ExitStatus, stdout: &str, stderr: String) -> Result<ScriptO
         stderr,
     };
     match (stdout.contains(CONNECTED), own) {
-        (false, _) if is_disconnected(status) => Err(SshError::Unreachable(output.last_error())),
+        (false, _) if is_disconnected(status) => Err(ShellError::Unreachable(output.last_error())),
         (false, _) => Err(not_started(output.last_error())),
-        _ if is_disconnected(status) => Err(SshError::ConnectionLost),
-        (true, None) => Err(SshError::NoSudo(output.last_error())),
+        _ if is_disconnected(status) => Err(ShellError::ConnectionLost),
+        (true, None) => Err(ShellError::NoSudo(output.last_error())),
         _ if status.success() => Ok(output),
-        _ => Err(SshError::Failed { output }),
+        _ => Err(ShellError::Failed { output }),
     }
 }
 
@@ -303,17 +303,17 @@ fn ask_password(host: &str) -> io::Result<Secret> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Ssh, SshError, is_host};
+    use super::{Shell, ShellError, is_host};
 
     /// Like sshd, it gives its last argument to a shell.
     const LOCAL: &str = r#"f() { for last; do :; done; echo Welcome; sh -c "$last"; }; f"#;
 
-    async fn send(command_line: &str, body: &str) -> Result<String, SshError> {
-        let ssh = Ssh {
+    async fn send(command_line: &str, body: &str) -> Result<String, ShellError> {
+        let shell = Shell {
             command_line: command_line.to_owned(),
             passwords: Default::default(),
         };
-        Ok(ssh.send("h1", body, &b"input"[..]).await?.stdout)
+        Ok(shell.send("h1", body, &b"input"[..]).await?.stdout)
     }
 
     #[test]
@@ -347,21 +347,21 @@ mod tests {
     async fn failures_of_script_and_connection_differ() {
         assert!(matches!(
             send(LOCAL, "exit 255").await,
-            Err(SshError::Failed { .. })
+            Err(ShellError::Failed { .. })
         ));
         assert!(matches!(
             send("exit 255;", ":").await,
-            Err(SshError::Unreachable(_))
+            Err(ShellError::Unreachable(_))
         ));
         assert!(matches!(
             send(LOCAL, "kill -9 $PPID").await,
-            Err(SshError::ConnectionLost)
+            Err(ShellError::ConnectionLost)
         ));
         // An exit code alone is no success, and a missing ssh is no dead host.
         for program in ["true", "/missing/ssh"] {
             assert!(matches!(
                 send(program, ":").await,
-                Err(SshError::NotStarted(_))
+                Err(ShellError::NotStarted(_))
             ));
         }
     }
