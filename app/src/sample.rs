@@ -223,6 +223,7 @@ pub fn view() -> ClusterView {
         downgrade_to: None,
         needs_unseal_keys: false,
         is_seal_untested: false,
+        cluster_id: None,
         group: None,
         groups: None,
         thresholds: Thresholds::default(),

@@ -16,6 +16,7 @@ mod issues;
 mod maintenance;
 mod membership;
 mod plans;
+pub(crate) mod pods;
 mod policy;
 mod reasons;
 mod recovery;

@@ -477,6 +477,15 @@ impl Kind {
         }
     }
 
+    /// Its deployment can be a StatefulSet.
+    #[must_use]
+    pub const fn has_scripts_for_pods(self) -> bool {
+        match self {
+            Self::Openbao | Self::Vault => true,
+            Self::Agent | Self::Etcd | Self::Openziti | Self::Raftadmin | Self::Simulated => false,
+        }
+    }
+
     /// kubeadm runs it as a static pod.
     #[must_use]
     pub const fn is_part_of_kubeadm(self) -> bool {

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{HostAliases, Timestamp};
+use crate::{HostAliases, PeerAddress, Timestamp};
 
 /// What is known about the machines of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,7 +27,75 @@ pub enum Deployment {
     Systemd {
         unit: String,
     },
+    /// etcd as a static pod on each control plane node.
+    Kubeadm,
+    /// Pods of OpenBao or Vault.
+    #[serde(rename = "statefulset")]
+    StatefulSet(StatefulSet),
     Custom(CommandTemplates),
+}
+
+impl Deployment {
+    /// Quorate has scripts of its own. They also do what no poll shows, such as moving data aside.
+    #[must_use]
+    pub const fn is_built_in(&self) -> bool {
+        !matches!(self, Self::Custom(_))
+    }
+
+    /// A member that a task has stopped stays off while the others run.
+    #[must_use]
+    pub const fn can_keep_one_off(&self) -> bool {
+        matches!(self, Self::Systemd { .. } | Self::Kubeadm)
+    }
+
+    #[must_use]
+    pub const fn stateful_set(&self) -> Option<&StatefulSet> {
+        match self {
+            Self::StatefulSet(set) => Some(set),
+            Self::Systemd { .. } | Self::Kubeadm | Self::Custom(_) => None,
+        }
+    }
+
+    /// The `unit` of its installations.
+    #[must_use]
+    pub fn unit(&self) -> Option<String> {
+        match self {
+            Self::Systemd { unit } => {
+                Some(format!("{}.service", unit.trim_end_matches(".service")))
+            }
+            Self::Kubeadm => Some("kubelet.service".to_owned()),
+            Self::StatefulSet(set) => Some(format!("{}/{}", set.namespace, set.name)),
+            Self::Custom(_) => None,
+        }
+    }
+}
+
+/// Its pods have the numbers from 0 without a gap. They start in that order, and return by themselves.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct StatefulSet {
+    pub namespace: String,
+    pub name: String,
+}
+
+impl StatefulSet {
+    #[must_use]
+    pub fn pod(&self, number: u32) -> String {
+        format!("{}-{number}", self.name)
+    }
+
+    /// The number of the pod with this name or address; `None` if it is none of this StatefulSet.
+    #[must_use]
+    pub fn number_of(&self, address: &str) -> Option<u32> {
+        let pod = PeerAddress::host_of(address).split('.').next()?;
+        let number = pod.rsplit('-').next()?.parse().ok()?;
+        (self.pod(number) == pod).then_some(number)
+    }
+
+    #[must_use]
+    pub fn pod_of(&self, address: &str) -> Option<String> {
+        Some(self.pod(self.number_of(address)?))
+    }
 }
 
 impl Default for Deployment {
@@ -55,12 +123,17 @@ pub struct CommandTemplates {
 pub struct Installation {
     /// The name or address by which the machine was reached.
     pub host: String,
-    /// What the machine calls itself: `uname -n`.
+    /// What the machine calls itself: `uname -n`. For a pod, its name.
     pub hostname: String,
-    /// With `.service`.
+    /// With `.service`; for a StatefulSet, `NAMESPACE/NAME`.
     pub unit: String,
     pub user: String,
+    /// In a container, it may be only a name.
     pub program: String,
+    /// The image of its container.
+    pub image: Option<String>,
+    /// Only for a StatefulSet.
+    pub pod: Option<PodInstallation>,
     pub version: Option<String>,
     pub data_dir: String,
     /// etcd's `wal-dir`, unless it is in the usual place.
@@ -83,11 +156,36 @@ pub struct Installation {
     pub seal: Option<String>,
     /// It has `retry_join`.
     pub joins_by_itself: bool,
+    /// For a StatefulSet: its replicas include this pod.
     pub starts_at_boot: bool,
     pub is_running: bool,
     pub has_data: bool,
     /// When the server has saved it.
     pub saved_at: Option<Timestamp>,
+}
+
+/// What an inspection has found out about a StatefulSet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PodInstallation {
+    pub container: String,
+    /// The template of the claim with the data.
+    pub volume: String,
+    /// The image that a new pod gets.
+    pub next_image: String,
+    /// Kubernetes replaces all pods when the template changes.
+    pub has_rolling_update: bool,
+    /// `Helm`, `ArgoCD` or `Flux`, which would undo a scaling.
+    pub managed_by: Option<String>,
+}
+
+/// How a script recognizes the pods of a cluster. Their names may be the same in another Kubernetes cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PodIdentity {
+    pub cluster_id: Option<String>,
+    /// Empty unless all are random.
+    pub member_ids: Vec<String>,
 }
 
 /// Work on the machine of one member. It has values, and no commands or paths: a client builds the script.
@@ -100,6 +198,8 @@ pub struct MachineTask {
     /// A restart happens once for each job and attempt.
     pub attempt: u32,
     pub member: TaskMember,
+    /// Only for a pod of a StatefulSet, whose script runs on the user's own machine with kubectl.
+    pub identity: Option<PodIdentity>,
     pub action: MachineAction,
     /// Change nothing, and fail if the action would fail.
     pub is_check: bool,
@@ -125,10 +225,16 @@ pub struct TaskMember {
 #[serde(tag = "type", rename_all = "snake_case")]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum MachineAction {
-    /// Stops the member. Under systemd, it stays off until another task starts it, also after a reboot.
+    /// Stops the member. Under systemd, it stays off until another task starts it, also after a reboot. A
+    /// StatefulSet stops all its pods.
     KeepOff,
-    /// Keeps it off, and moves its data aside.
+    /// Keeps it off, and moves its data aside. A pod of a StatefulSet starts again, empty.
     Retire,
+    /// Takes the highest pod out of a StatefulSet, and moves its data aside.
+    ScaleDown {
+        /// The number of the highest pod that the plan takes out.
+        last: u32,
+    },
     Start,
     Restart,
     Reboot,
@@ -209,6 +315,16 @@ pub fn is_unit_name(name: &str) -> bool {
             .all(|letter| letter.is_ascii_alphanumeric() || "-_.@".contains(letter))
 }
 
+/// Whether it can name a namespace or a StatefulSet: a label of RFC 1123.
+#[must_use]
+pub fn is_kubernetes_name(name: &str) -> bool {
+    (1..=63).contains(&name.len())
+        && name.trim_matches('-') == name
+        && name
+            .bytes()
+            .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+}
+
 impl Installation {
     /// The first field that is not safe in a script or on a terminal. A host or a client can report anything.
     #[must_use]
@@ -241,10 +357,26 @@ impl Installation {
             ("hostname", is_name(&self.hostname)),
             (
                 "unit",
-                is_unit_name(&self.unit) && self.unit.ends_with(".service"),
+                match self.pod {
+                    Some(_) => is_plain(&self.unit),
+                    None => is_unit_name(&self.unit) && self.unit.ends_with(".service"),
+                },
             ),
             ("user", is_name(&self.user)),
-            ("program", is_path(&self.program)),
+            (
+                "program",
+                is_path(&self.program) || (self.image.is_some() && is_name(&self.program)),
+            ),
+            ("image", self.image.as_deref().is_none_or(is_plain)),
+            (
+                "pod",
+                self.pod.iter().all(|pod| {
+                    is_name(&pod.container)
+                        && is_name(&pod.volume)
+                        && is_plain(&pod.next_image)
+                        && pod.managed_by.iter().all(is_name)
+                }),
+            ),
             ("version", self.version.iter().all(is_name)),
             ("data_dir", is_path(&self.data_dir)),
             ("log_dir", self.log_dir.iter().all(is_path)),
@@ -271,9 +403,19 @@ impl MachineTask {
         Self {
             job: job.to_owned(),
             attempt: 0,
+            identity: None,
             member,
             action,
             is_check: false,
+        }
+    }
+
+    /// Where its script runs, to follow the word "run".
+    #[must_use]
+    pub fn place(&self) -> String {
+        match self.identity {
+            Some(_) => "with your kubectl".to_owned(),
+            None => format!("on {}", self.member.host),
         }
     }
 
@@ -293,6 +435,7 @@ impl MachineAction {
         match self {
             Self::KeepOff => "keep_off",
             Self::Retire => "retire",
+            Self::ScaleDown { .. } => "scale_down",
             Self::Start => "start",
             Self::Restart => "restart",
             Self::Reboot => "reboot",

@@ -122,6 +122,9 @@ pub struct ClusterView {
     /// Its seal may need a key service, and Quorate could not test that.
     #[serde(skip)]
     pub is_seal_untested: bool,
+    /// The backend's ID of the known history.
+    #[serde(skip)]
+    pub cluster_id: Option<String>,
     pub thresholds: Thresholds,
     pub read_only: bool,
     /// (moment, failures tolerated) for the last 24 h, oldest first. `None` begins a gap.

@@ -106,6 +106,13 @@ fn manual_task(step: &PlanStep, form: Option<AnyView>) -> AnyView {
     let is_recovery = matches!(step.task, Task::Recover { .. });
     let host = match &step.host {
         _ if step.command.is_none() => None,
+        _ if step
+            .machine_task
+            .as_ref()
+            .is_some_and(|task| task.identity.is_some()) =>
+        {
+            Some(words::RUN_WITH_KUBECTL.to_owned())
+        }
         // Most titles name the host. In a recovery, the wrong machine costs data.
         Some(host) if !is_recovery && step.text.contains(&format!(" on {host}")) => None,
         Some(host) => Some(words::run_on(host)),

@@ -106,6 +106,7 @@ pub const CONFIRM: &str = "Confirm that it is done";
 pub const CONFIRM_NEEDED: &str = "Quorate cannot observe the end of this step.";
 pub const CONFIRM_OPTIONAL: &str = "Confirm it only if the plan does not continue by itself.";
 pub const PRINT: &str = "Print";
+pub const RUN_WITH_KUBECTL: &str = "Run with your kubectl:";
 pub const RUN_HERE: &str = "Run on the machine where Quorate is installed:";
 pub const SNAPSHOT_FILE: &str = "Decrypted snapshot";
 pub const UPLOAD: &str = "Upload";

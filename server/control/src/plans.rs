@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::{permission::allows, plan, policy::Restraint};
 use quorate_model::{
-    ClusterName, Deployment, MaintenanceEnd, Permission, Plan, PlanState, PlanStepState,
+    ClusterName, MaintenanceEnd, Permission, Plan, PlanState, PlanStepState,
     audit::{AuditAction, EntryKind, Outcome},
 };
 use serde_json::json;
@@ -190,15 +190,11 @@ impl Plans {
         Ok(())
     }
 
-    /// Only under systemd does a plan keep a removed member off.
     fn watch_removed(&self, before: &Plan, plan: &Plan) {
         let Some(monitor) = self.monitor.clusters.get(&plan.cluster) else {
             return;
         };
-        if !matches!(
-            monitor.registration().hosts.deployment,
-            Deployment::Systemd { .. }
-        ) {
+        if !monitor.registration().hosts.deployment.can_keep_one_off() {
             return;
         }
         let done = before

@@ -30,7 +30,7 @@ use crate::{
     member_command::expect_parser,
     output,
     preview::{Outline, confirmed},
-    runner::{Consent, Job, RecoveryRunArgs, RunArgs, shell::Shell},
+    runner::{Consent, Job, RecoveryRunArgs, RunArgs},
     show::ReadArgs,
     wait::{RequestEffect, WaitLimit},
 };
@@ -47,10 +47,10 @@ pub enum GoalCommand {
         #[arg(required_unless_present = "host")]
         member: Option<String>,
         /// Replace the members of all clusters on this machine with the host in --with; repeat it for its other names
-        #[arg(long, conflicts_with_all = ["cluster", "member", "group"])]
+        #[arg(long, requires = "with", conflicts_with_all = ["cluster", "member", "group"])]
         host: Vec<String>,
-        /// Address of the new member, NAME=ADDRESS, or a member that has joined already
-        #[arg(long, value_name = "ADDRESS|MEMBER", required = true)]
+        /// Address of the new member, NAME=ADDRESS, or a member that has joined already. Pods need none
+        #[arg(long, value_name = "ADDRESS|MEMBER")]
         with: Vec<String>,
         #[command(flatten)]
         run: RunArgs,
@@ -102,7 +102,7 @@ pub enum GoalCommand {
         /// MEMBER_NAME and MEMBER_HOST set
         #[arg(long, value_name = "COMMAND", requires = "expect", conflicts_with_all = ["run", "before", "gone"])]
         exec: Option<String>,
-        /// Shell command that runs on each host before its restart, as root
+        /// Shell command that runs on each host before its restart, as root. For a StatefulSet, it runs here
         #[arg(long, value_name = "COMMAND", requires = "run")]
         before: Option<String>,
         /// What happens to each member in its turn; without --exec, the default is restart
@@ -250,8 +250,8 @@ async fn request_or_run(
     };
     let outline = Outline::of_plan(&preview, step_text);
     args.print_preview(&preview, &outline, |_| outline.print());
-    let shell = Shell::from_environment();
     let mut job = Job::admit(client, &cluster, &goal, &preview, run).await?;
+    let shell = job.shell().await;
     job.check(&shell, &args.into()).await?;
     if let Some(exit) = args.decide(&outline)? {
         return Ok(exit);
@@ -377,7 +377,7 @@ pub enum PlanSubcommand {
         /// Shell command that restarts one member, as for `restart`; implies --wait
         #[arg(long, value_name = "COMMAND", requires = "expect", conflicts_with_all = ["run", "before", "gone"])]
         exec: Option<String>,
-        /// Shell command that runs on each host before its restart, as root
+        /// Shell command that runs on each host before its restart, as root. For a StatefulSet, it runs here
         #[arg(long, value_name = "COMMAND", requires = "run")]
         before: Option<String>,
         /// What the command does; it must be what the plan expects
@@ -550,7 +550,6 @@ impl PlanDecisionArgs {
         if !self.read.json || self.dry_run {
             self.read.print(&plan, display::print_steps);
         }
-        let shell = Shell::from_environment();
         let mut job = Job::admit_existing(client, &plan, args).await?;
         output::print_error(format!("Digest: {}", plan.digest));
         let consent = Consent {
@@ -558,6 +557,7 @@ impl PlanDecisionArgs {
             dry_run: self.dry_run,
             json: self.read.json,
         };
+        let shell = job.shell().await;
         job.check(&shell, &consent).await?;
         if self.dry_run {
             return Ok(change::unchanged());

@@ -78,7 +78,7 @@ impl RebootArgs {
         let holder = self.continue_run(client, &mut hosts).await?;
         hosts::sort(&mut hosts);
         self.show(&hosts);
-        let shell = Shell::from_environment();
+        let shell = Shell::ssh();
         hosts::check(client, &shell, &self, &mut hosts).await?;
         if self.dry_run {
             self.print_dry_run(&hosts);

@@ -1,4 +1,4 @@
-//! The runner: carries out the manual steps of a plan with the user's `ssh`.
+//! The runner: carries out the manual steps of a plan with the user's `ssh` or `kubectl`.
 //!
 //! The server is not trusted. A [`Job`] is what the user was shown, and nothing else runs: [`admission`]
 //! decides that, [`check`] looks at the hosts first, and [`steps`] acts. Scripts are built here, from the
@@ -8,6 +8,7 @@ mod admission;
 pub mod boot;
 mod check;
 pub mod inspect;
+mod pods;
 mod refill;
 pub mod shell;
 mod snapshots;
@@ -46,7 +47,7 @@ use crate::{
 // No doc comments on these two, because clap would show them as the help of each command.
 #[derive(Clone, Debug, Default, Args)]
 pub struct RunArgs {
-    /// Inspect the hosts, and carry out the manual steps with your ssh; implies --wait
+    /// Inspect the hosts, and carry out the manual steps with your ssh or kubectl; implies --wait
     #[arg(long)]
     pub run: bool,
     /// Host that cannot be reached to be kept off, and will not return; repeatable
@@ -82,7 +83,7 @@ impl RunArgs {
 
 #[derive(Clone, Debug, Default, Args)]
 pub struct RecoveryRunArgs {
-    /// Host that becomes a voter after the recovery; repeatable
+    /// Host that becomes a voter after the recovery; repeatable. The pods of a StatefulSet return without it
     #[arg(long, value_name = "HOST", num_args = 1.., requires = "run")]
     pub refill: Vec<String>,
     #[command(flatten)]
@@ -137,9 +138,15 @@ impl Job {
             return Err(misused("--before is only for a restart"));
         }
         let name = admitted.cluster.clone();
+        let deployment = client.get(&GetDeployment { name }).await?.value;
+        let set = deployment.deployment.stateful_set();
+        admitted.require_pods_of(set).map_err(refused)?;
         let job = Self {
-            refill: Refill::after(&admitted, plan, &args.recovery.refill)?,
-            deployment: client.get(&GetDeployment { name }).await?.value,
+            refill: match set {
+                Some(set) => Refill::of_pods(&admitted, plan, set),
+                None => Refill::after(&admitted, plan, &args.recovery.refill)?,
+            },
+            deployment,
             admitted,
             args: args.clone(),
             consent: Consent::default(),
@@ -192,6 +199,15 @@ impl Job {
     ) -> Result<(Received<PlanResponse>, Exit), CtlError> {
         self.admitted.bind(id).map_err(refused)?;
         progress::watch(waiter, id, Attendant::Runner(self, shell), read).await
+    }
+
+    /// What reaches its hosts or pods.
+    pub async fn shell(&self) -> Shell {
+        Shell::of(&self.deployment.deployment).await
+    }
+
+    pub const fn has_pods(&self) -> bool {
+        self.deployment.deployment.stateful_set().is_some()
     }
 
     /// Whether it goes back to full size by itself.

@@ -11,6 +11,14 @@ fail() {
   exit 1
 }
 
+is_this_machine() {
+  case $(uname -n) in "$MACHINE" | "$HOST" | "${HOST%%.*}") return ;; esac
+  for address in $(getent ahosts "$HOST" | cut -d' ' -f1); do
+    case " $(hostname -I) 127.0.0.1 ::1 " in *" $address "*) return ;; esac
+  done
+  return 1
+}
+
 require_tools() {
   for tool; do
     command -v "$tool" >/dev/null || fail "Install $tool on this machine first."

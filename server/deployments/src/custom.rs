@@ -35,7 +35,9 @@ pub(crate) fn script(
         MachineAction::RequestJoin { leader } => {
             request_join(program, &api, leader, target.ca_file)
         }
-        MachineAction::Reboot | MachineAction::Reach => task::unsupported(),
+        MachineAction::Reboot | MachineAction::Reach | MachineAction::ScaleDown { .. } => {
+            task::unsupported()
+        }
         MachineAction::Retire
         | MachineAction::Empty
         | MachineAction::Rebuild { .. }

@@ -2,9 +2,11 @@
 //! runner all use [`script`]. This crate runs nothing.
 
 mod custom;
+mod kubeadm;
 mod reported;
 mod script;
 mod snapshot;
+mod statefulset;
 mod systemd;
 mod task;
 
@@ -23,11 +25,13 @@ pub use self::{
 #[must_use]
 pub fn script(task: &MachineTask, target: &Target<'_>) -> Script {
     match target.deployment {
+        Deployment::StatefulSet(set) => statefulset::script(task, target, set),
         _ if task.action == MachineAction::Reboot && !task.is_check => {
             Script::line("reboot".to_owned()).with_sudo()
         }
         _ if task.action == MachineAction::Reach => task::reach(task, target.kind),
         Deployment::Systemd { unit } => systemd::script(task, target, unit),
+        Deployment::Kubeadm => kubeadm::script(task, target),
         Deployment::Custom(templates) => custom::script(task, target, templates),
     }
 }

@@ -2,15 +2,14 @@
 //!
 //! A file consists of paragraphs, each with one function and its comment. A script gets only the functions and
 //! values that its calls lead to, so that a person can read it. Values are data: they appear only in quoted
-//! assignments at the top.
+//! assignments at the top. A function replaces one of the same name in an earlier file.
+
+use std::collections::BTreeMap;
 
 use crate::{PLACEHOLDER, Reported, quoted};
 
-const SHARED: [&str; 3] = [
-    include_str!("common.sh"),
-    include_str!("data.sh"),
-    include_str!("snapshot.sh"),
-];
+const COMMON: &str = include_str!("common.sh");
+const SHARED: [&str; 3] = [COMMON, include_str!("data.sh"), include_str!("snapshot.sh")];
 const END: &str = "END_OF_QUORATE_SCRIPT";
 const PASSED: &str = "say 'The check has passed.'";
 
@@ -72,8 +71,10 @@ pub(crate) struct Builder {
     values: Vec<(&'static str, String)>,
     checks: Vec<&'static str>,
     actions: Vec<&'static str>,
+    /// A function that prints the part for a pod; may be empty.
+    pod_script: String,
     pub is_check: bool,
-    /// The condition under which it needs no sudo.
+    /// The condition under which it needs no sudo; empty if it never does.
     pub is_privileged: String,
     pub hint: &'static str,
 }
@@ -85,6 +86,7 @@ impl Builder {
             values: Vec::new(),
             checks: Vec::new(),
             actions: Vec::new(),
+            pod_script: String::new(),
             is_check: false,
             is_privileged: r#"[ "$(id -u)" = 0 ]"#.to_owned(),
             hint: "",
@@ -92,6 +94,27 @@ impl Builder {
         script.set("TASK", task);
         script.set("JOB", job_name(job));
         script
+    }
+
+    /// For the user's own machine, which has no member's data.
+    pub fn for_client(job: &str, file: &'static str) -> Self {
+        Self {
+            files: vec![COMMON, file],
+            is_privileged: String::new(),
+            ..Self::new(job, "")
+        }
+    }
+
+    /// Adds the function `pod_script`. It prints a script that calls its arguments, and has each function of `pod`
+    /// that this script names.
+    pub fn with_pod_script(mut self, mut pod: Self) -> Self {
+        pod.is_check = false;
+        pod.run(&[r#"for call; do "$call"; done"#]);
+        let text = pod.text_for(&self.text());
+        self.pod_script = format!(
+            "pod_script() {{\ncat <<'{END}_FOR_POD'\n{{\n{text}\n}} </dev/null\n{END}_FOR_POD\n}}\n"
+        );
+        self
     }
 
     pub fn include(&mut self, file: &'static str) {
@@ -119,13 +142,19 @@ impl Builder {
 
     /// The text for `sh -c`, which keeps its standard input.
     pub fn text(&self) -> String {
+        self.text_for("")
+    }
+
+    /// Also has the functions that `caller` names.
+    fn text_for(&self, caller: &str) -> String {
         let actions: &[&str] = if self.is_check {
             &[PASSED]
         } else {
             &self.actions
         };
         let calls = [&self.checks, actions].concat().join("\n");
-        let code = format!("{}\n\n{calls}", self.functions_for(&calls).join("\n"));
+        let functions = self.functions_for(vec![&calls, caller]);
+        let code = format!("{}\n\n{calls}", functions.join("\n"));
         let mut values = String::new();
         let mut guards = String::new();
         for (name, word) in &self.values {
@@ -139,27 +168,35 @@ impl Builder {
                 );
             }
         }
-        format!("{values}\n{guards}set -eu\numask 077\ntrap '' HUP PIPE\n{code}")
+        format!(
+            "{values}\n{guards}set -eu\numask 077\ntrap '' HUP PIPE\n{}{code}",
+            self.pod_script
+        )
     }
 
     /// The braces make the shell read all of it first, so half a script does nothing.
     pub fn build(&self) -> Script {
         let body = format!("{{\n{}\n}} </dev/null", self.text());
+        let sudo = match self.is_privileged.as_str() {
+            "" => String::new(),
+            condition => format!("$({condition} || echo sudo) "),
+        };
         Script {
-            paste: format!(
-                "$({} || echo sudo) sh <<'{END}'\n{body}\n{END}",
-                self.is_privileged
-            ),
+            paste: format!("{sudo}sh <<'{END}'\n{body}\n{END}"),
             body,
             hint: self.hint,
         }
     }
 
-    fn functions_for(&self, calls: &str) -> Vec<&'static str> {
+    fn functions_for(&self, mut callers: Vec<&str>) -> Vec<&'static str> {
         let paragraphs = self.files.iter().flat_map(|file| file.split("\n\n"));
         let mut unused: Vec<&str> = paragraphs.map(str::trim).collect();
+        let latest: BTreeMap<_, _> = unused
+            .iter()
+            .map(|text| (function_name(text), *text))
+            .collect();
+        unused.retain(|text| latest.get(&function_name(text)) == Some(text));
         let mut used = Vec::new();
-        let mut callers = vec![calls];
         while let Some(caller) = callers.pop() {
             let is_called = |paragraph: &mut &str| {
                 function_name(paragraph).is_some_and(|name| mentions(caller, name))

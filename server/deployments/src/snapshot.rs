@@ -3,15 +3,16 @@
 use quorate_model::{MachineTask, PeerAddress, TaskMember};
 
 use crate::{
-    Reported, quoted,
+    Reported, Target, quoted,
     script::{Builder, job_name},
+    statefulset,
 };
 
 /// What happens to a fetched snapshot.
 #[derive(Clone, Copy, Debug)]
 pub enum SnapshotUse<'a> {
     /// It goes to the machines of these tasks.
-    Send(&'a [MachineTask]),
+    Send(&'a [MachineTask], Target<'a>),
     /// A command reads the file `"$snapshot"`.
     Command(&'a str),
 }
@@ -26,10 +27,13 @@ fn folder(job: &str) -> String {
     format!("/var/tmp/quorate-{}", job_name(job).as_ref())
 }
 
-/// A line to paste that removes all copies of `job` from a machine.
+/// A command to paste that removes all copies of the job of `task` from a machine.
 #[must_use]
-pub fn remove_snapshots(job: &str) -> String {
-    format!("sudo rm -rf {}", quoted(&folder(job)))
+pub fn remove_snapshots(task: &MachineTask, target: &Target<'_>) -> String {
+    match target.deployment.stateful_set() {
+        Some(_) => format!("sh -c {}", quoted(&discard_snapshot(task, target))),
+        None => format!("sudo rm -rf {}", quoted(&folder(&task.job))),
+    }
 }
 
 pub(crate) fn set_values(script: &mut Builder, task: &MachineTask) {
@@ -52,14 +56,20 @@ fn calling(function: &'static str, task: &MachineTask) -> String {
 
 /// Saves its standard input as the snapshot of `task`. For `sh -c` without sudo.
 #[must_use]
-pub fn receive_snapshot(task: &MachineTask) -> String {
-    calling("write_snapshot", task)
+pub fn receive_snapshot(task: &MachineTask, target: &Target<'_>) -> String {
+    match target.deployment.stateful_set() {
+        Some(set) => statefulset::calling("send_snapshot", task, target, set),
+        None => calling("write_snapshot", task),
+    }
 }
 
 /// Removes what [`receive_snapshot`] has saved. A task that has used the copy removes it itself.
 #[must_use]
-pub fn discard_snapshot(task: &MachineTask) -> String {
-    calling("remove_snapshot", task)
+pub fn discard_snapshot(task: &MachineTask, target: &Target<'_>) -> String {
+    match target.deployment.stateful_set() {
+        Some(set) => statefulset::calling("discard_snapshot", task, target, set),
+        None => calling("remove_snapshot", task),
+    }
 }
 
 /// A script to paste on the user's own machine. `fetch` writes the file `"$snapshot"`. It runs with sudo if
@@ -85,20 +95,24 @@ pub fn fetch_snapshot(fetch: &str, config_file: Option<&str>, then: SnapshotUse<
     }
     match then {
         SnapshotUse::Command(command) => lines.push(command.to_owned()),
-        SnapshotUse::Send(tasks) => lines.extend(tasks.iter().map(send)),
+        SnapshotUse::Send(tasks, target) => {
+            lines.extend(tasks.iter().map(|task| send(task, &target)))
+        }
     }
     format!("(\nset -e\n{}\n)", lines.join("\n"))
 }
 
-fn send(task: &MachineTask) -> String {
+fn send(task: &MachineTask, target: &Target<'_>) -> String {
     let host = task.member.host.as_str();
-    let shell = if (PeerAddress { host, port: None }).is_local() {
+    let shell = if (PeerAddress { host, port: None }).is_local()
+        || target.deployment.stateful_set().is_some()
+    {
         "sh -c".to_owned()
     } else {
         format!("ssh {}", Reported::name(host))
     };
     format!(
         r#"{shell} {} <"$snapshot""#,
-        quoted(&receive_snapshot(task))
+        quoted(&receive_snapshot(task, target))
     )
 }

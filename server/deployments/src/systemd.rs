@@ -8,7 +8,7 @@ use crate::{
     task::{self, NodeApi},
 };
 
-const REMEDY: &str = "Use --run, which inspects this machine. To paste, cancel the plan, run `quorate ctl inspect CLUSTER --host HOST` as an administrator, and plan again.";
+pub(crate) const REMEDY: &str = "Use --run, which inspects this machine. To paste, cancel the plan, run `quorate ctl inspect CLUSTER --host HOST` as an administrator, and plan again.";
 const SETTINGS_HINT: &str = "The script sets name, initial-cluster and initial-cluster-state, and keeps a backup of each file. Carry the values that it prints into your configuration management.";
 
 pub(crate) fn script(task: &MachineTask, target: &Target<'_>, unit: &str) -> Script {
@@ -33,6 +33,7 @@ pub(crate) fn script(task: &MachineTask, target: &Target<'_>, unit: &str) -> Scr
     };
     match &task.action {
         MachineAction::Reboot | MachineAction::Reach => {}
+        MachineAction::ScaleDown { .. } => return task::unsupported(),
         MachineAction::KeepOff => script.run(&["lock_host", "keep_member_off", "report_kept_off"]),
         MachineAction::Start => {
             script.check(&["check_can_start"]);

@@ -195,14 +195,9 @@ pub(crate) fn rewrite_data(
             },
             Kind::Openbao | Kind::Vault,
         ) => {
-            script.set("HAS_SHAMIR_SEAL", has_shamir_seal.to_string());
-            match cluster_id {
-                _ if *has_shamir_seal => script.set("LOADED_STATUS", r#""sealed": true"#),
-                Some(id) => script.set("LOADED_STATUS", Reported::name(id)),
-                None => script.set("LOADED_STATUS", ""),
-            }
+            set_seal(&mut script, *has_shamir_seal, cluster_id.as_deref());
             script.check(&["select_node", "check_api"]);
-            script.run(&["load_snapshot"]);
+            script.run(&["clear_interrupted_load", "load_snapshot"]);
         }
         (MachineAction::RunRecovery { snapshot, .. }, Kind::Agent | Kind::Simulated) => {
             if snapshot.is_none() {
@@ -214,6 +209,16 @@ pub(crate) fn rewrite_data(
         _ => return unsupported(),
     }
     script.build()
+}
+
+/// How a node shows that it has loaded the snapshot.
+pub(crate) fn set_seal(script: &mut Builder, has_shamir_seal: bool, cluster_id: Option<&str>) {
+    script.set("HAS_SHAMIR_SEAL", has_shamir_seal.to_string());
+    match cluster_id {
+        _ if has_shamir_seal => script.set("LOADED_STATUS", r#""sealed": true"#),
+        Some(id) => script.set("LOADED_STATUS", Reported::name(id)),
+        None => script.set("LOADED_STATUS", ""),
+    }
 }
 
 fn require_restore_tool(script: &mut Builder, version: Option<&str>, revision_bump: Option<u64>) {

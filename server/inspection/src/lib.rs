@@ -1,13 +1,16 @@
-//! Finds out how etcd, OpenBao or Vault is installed on a machine with systemd. It has read-only scripts and
+//! Finds out how etcd, OpenBao or Vault is installed under systemd or Kubernetes. It has read-only scripts and
 //! their parsers, and no I/O: the caller runs the scripts.
 //!
 //! The output of the scripts has secrets, and a machine can report anything. So no message quotes a file or a
 //! parser, and each value of the result is validated.
 
+mod container;
 mod etcd;
 mod hcl;
+mod kubeadm;
 mod openbao;
 mod report;
+mod statefulset;
 #[cfg(test)]
 mod tests;
 mod unit;
@@ -16,7 +19,7 @@ mod words;
 
 use std::path::Path;
 
-use quorate_model::{Installation, Kind, is_unit_name};
+use quorate_model::{Deployment, Installation, Kind, is_unit_name};
 
 use self::{
     report::{Report, script, shown},
@@ -73,13 +76,36 @@ impl Program {
     }
 }
 
-/// Inspects `unit` in at most four rounds. `run` runs a script with `sh -c` as root on `host`, and returns
-/// its stdout, which nobody must see.
+/// Inspects the member on `host`. `run` runs a script with `sh -c`, and returns its stdout, which nobody must
+/// see. It runs as root on `host`; for a StatefulSet, on a machine with kubectl.
 ///
 /// # Errors
 /// Those of `run`, and an installation that Quorate does not understand.
 pub async fn inspect<E, F>(
     kind: Kind,
+    deployment: &Deployment,
+    host: &str,
+    run: impl Fn(String) -> F,
+) -> Result<Installation, E>
+where
+    E: From<InspectionRefusal>,
+    F: Future<Output = Result<String, E>>,
+{
+    match (deployment, Program::of(kind)?) {
+        (Deployment::Systemd { unit }, program) => inspect_service(program, unit, host, run).await,
+        (Deployment::Kubeadm, Program::Etcd) => kubeadm::inspect(host, run).await,
+        (Deployment::StatefulSet(set), program @ (Program::Bao | Program::Vault)) => {
+            statefulset::inspect(program, set, host, run).await
+        }
+        _ => Ok(refuse(
+            "Quorate cannot inspect this deployment. Correct [clusters.hosts].",
+        )?),
+    }
+}
+
+/// It takes at most four rounds.
+async fn inspect_service<E, F>(
+    program: Program,
     unit: &str,
     host: &str,
     run: impl Fn(String) -> F,
@@ -88,7 +114,6 @@ where
     E: From<InspectionRefusal>,
     F: Future<Output = Result<String, E>>,
 {
-    let program = Program::of(kind)?;
     let name = format!("{}.service", unit.trim_end_matches(".service"));
     if !is_unit_name(&name) {
         refuse::<()>("The name of the unit is not valid. Correct `unit` in [clusters.hosts].")?;

@@ -8,8 +8,11 @@ use crate::{Result, USE_CUSTOM, refuse};
 const MAX_VALUE_BYTES: usize = 65_536;
 const MAX_FILES: usize = 32;
 
+pub fn quoted(text: &str) -> String {
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
 pub fn script(body: &str, values: &[(&str, &str)], arguments: &[String]) -> String {
-    let quoted = |text: &str| format!("'{}'", text.replace('\'', r"'\''"));
     let mut lines: Vec<_> = values
         .iter()
         .map(|(name, value)| format!("{name}={}", quoted(value)))

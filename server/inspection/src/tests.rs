@@ -95,7 +95,10 @@ esac"#,
             self.outputs.borrow_mut().push(stdout.clone());
             Ok::<_, InspectionRefusal>(format!("Welcome!{stdout}"))
         };
-        let result = inspect(self.kind, "db", "h1.example", run)
+        let deployment = quorate_model::Deployment::Systemd {
+            unit: "db".to_owned(),
+        };
+        let result = inspect(self.kind, &deployment, "h1.example", run)
             .now_or_never()
             .unwrap();
         let text = serde_json::to_string(&result.map_err(|refusal| refusal.0)).unwrap();

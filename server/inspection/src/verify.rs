@@ -82,7 +82,11 @@ pub fn verify(kind: Kind, installation: &Installation, task: &MachineTask) -> Re
     {
         return verify_etcd_join(installation, member);
     }
-    verify_identity(installation, member)?;
+    // A pod is the member by its name, and its scripts send keys and snapshots only to its loopback address.
+    let is_pod = installation.pod.is_some();
+    if !is_pod {
+        verify_identity(installation, member)?;
+    }
     let unit = &installation.unit;
     let seal = installation.seal.as_deref().unwrap_or_default();
     match &task.action {
@@ -95,6 +99,7 @@ pub fn verify(kind: Kind, installation: &Installation, task: &MachineTask) -> Re
         | MachineAction::Reach
         | MachineAction::Empty
         | MachineAction::SwitchBack { .. } => Ok(()),
+        MachineAction::ScaleDown { .. } if is_pod => Ok(()),
         MachineAction::Rebuild { .. } if is_etcd => Ok(()),
         MachineAction::WritePeers { id } if !is_etcd => match &installation.member_name {
             Some(own) if own != id => Err(format!(
@@ -105,7 +110,7 @@ pub fn verify(kind: Kind, installation: &Installation, task: &MachineTask) -> Re
         },
         MachineAction::Load {
             has_shamir_seal, ..
-        } if !is_etcd && *has_shamir_seal != (seal == "shamir") => Err(format!(
+        } if !seal.is_empty() && *has_shamir_seal != (seal == "shamir") => Err(format!(
             "{unit} has the seal {seal}, but the snapshot needs {}. Give it the seal of the cluster that took the snapshot.",
             if *has_shamir_seal {
                 "unseal keys"
@@ -118,7 +123,11 @@ pub fn verify(kind: Kind, installation: &Installation, task: &MachineTask) -> Re
         | MachineAction::RequestJoin { .. }
             if !is_etcd =>
         {
-            verify_own_api(installation, member)
+            if is_pod {
+                Ok(())
+            } else {
+                verify_own_api(installation, member)
+            }
         }
         action => Err(format!("{} has no task {}.", kind.as_str(), action.name())),
     }

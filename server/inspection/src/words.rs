@@ -179,7 +179,7 @@ pub fn flags(words: Vec<String>) -> Result<Vec<(String, String)>> {
         // systemctl prints arguments without their quotes, so a value with a space ends here too.
         if flag.is_empty() || flag == word {
             return refuse(
-                "ExecStart= has an argument that is no flag, or a value with a space. Remove it, or set it in a variable or a file.",
+                "The command line has an argument that is no flag, or a value with a space. Remove it, or set it in a variable or a file.",
             );
         }
         flags.push(match flag.split_once('=') {

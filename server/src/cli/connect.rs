@@ -102,6 +102,7 @@ impl ConnectArgs {
             seeds: vec![address_of(&url)],
             suggested_rules: Vec::new(),
             found_pattern: None,
+            pod_rule: None,
             hosts: String::new(),
         };
         if let Some(observation) = self.test(&mut block, &url, installation).await?
@@ -258,7 +259,7 @@ impl ConnectArgs {
         };
         let name = &connected.name;
         let mut closing = Vec::new();
-        if self.lacks_join_rules() {
+        if self.lacks_join_rules() && block.pod_rule.is_none() {
             let step = if block.suggested_rules.is_empty() {
                 "list their addresses in join_allowed"
             } else {

@@ -4,19 +4,14 @@
 use std::collections::BTreeMap;
 
 use quorate_model::{
-    ClusterHosts, CommandTemplates, Deployment, HostAliases, Kind, is_control_or_bidi,
-    is_unit_name, normalize_host,
+    ClusterHosts, CommandTemplates, Deployment, HostAliases, Kind, StatefulSet, is_control_or_bidi,
+    is_kubernetes_name, is_unit_name, normalize_host,
 };
 use serde::Deserialize;
 
 use super::{KeyErrors, errors::ALSO_IN};
 
 const MEMBER_PLACEHOLDERS: &[&str] = &["name", "host"];
-
-/// The kubelet stops a static pod some seconds after its manifest has gone.
-const KUBEADM_STOP: &str = "mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/etcd.yaml && \
-                            while pgrep -x etcd >/dev/null; do sleep 1; done";
-const KUBEADM_START: &str = "mv /etc/kubernetes/etcd.yaml /etc/kubernetes/manifests/etcd.yaml";
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -29,6 +24,7 @@ pub struct HostsSection {
     join: Option<String>,
     recover: Option<String>,
     namespace: Option<String>,
+    statefulset: Option<String>,
 }
 
 impl HostsSection {
@@ -36,52 +32,103 @@ impl HostsSection {
     pub fn validate(self, kind: Kind, path: &str, errors: &mut KeyErrors) -> ClusterHosts {
         let mut refuse =
             |key: &str, message: &str| errors.add(format_args!("{path}.hosts.{key}"), message);
-        let mut hosts = preset(self.deployment.as_deref(), kind).unwrap_or_else(|message| {
+        let deployment = self.deployment(kind).unwrap_or_else(|message| {
             refuse("deployment", &message);
-            ClusterHosts::default()
+            Deployment::default()
         });
-        let is_systemd = matches!(hosts.deployment, Deployment::Systemd { .. });
+        let name = self.deployment.as_deref().unwrap_or("custom");
+        let unused = format!("not used with deployment = \"{name}\"; remove it");
         for (key, text, placeholders) in [
             ("data_dir", &self.data_dir, MEMBER_PLACEHOLDERS),
             ("stop", &self.stop, MEMBER_PLACEHOLDERS),
             ("start", &self.start, MEMBER_PLACEHOLDERS),
             ("join", &self.join, &["name", "host", "options"]),
             ("recover", &self.recover, MEMBER_PLACEHOLDERS),
-            ("namespace", &self.namespace, &[]),
         ] {
             let Some(text) = text else { continue };
-            if is_systemd {
-                refuse(key, "not used with deployment = \"systemd\"; remove it");
+            if deployment.is_built_in() {
+                refuse(key, &unused);
             } else if let Some(message) = template_error(text, placeholders) {
                 refuse(key, &message);
             }
         }
+        for (key, value, is_used) in [
+            (
+                "namespace",
+                &self.namespace,
+                matches!(name, "statefulset" | "custom"),
+            ),
+            ("statefulset", &self.statefulset, name == "statefulset"),
+        ] {
+            match value {
+                None if name == "statefulset" => refuse(
+                    key,
+                    "missing; `kubectl get statefulsets --all-namespaces` shows it",
+                ),
+                Some(_) if !is_used => refuse(key, &unused),
+                Some(value) if !is_kubernetes_name(value) => refuse(
+                    key,
+                    "expected a name of Kubernetes: small letters, digits and -",
+                ),
+                _ => {}
+            }
+        }
         match &self.unit {
-            Some(_) if !is_systemd => refuse("unit", "needs deployment = \"systemd\""),
+            Some(_) if name != "systemd" => refuse("unit", "needs deployment = \"systemd\""),
             Some(unit) if !is_unit_name(unit) => refuse(
                 "unit",
                 "expected the name of a service: letters, digits and -_.@",
             ),
             _ => {}
         }
-        hosts.deployment = match hosts.deployment {
-            Deployment::Systemd { unit } => Deployment::Systemd {
-                unit: self
-                    .unit
-                    .unwrap_or(unit)
-                    .trim_end_matches(".service")
-                    .to_owned(),
-            },
-            Deployment::Custom(preset) => Deployment::Custom(CommandTemplates {
-                data_dir: self.data_dir.or(preset.data_dir),
-                stop: self.stop.or(preset.stop),
-                start: self.start.or(preset.start),
-                join: self.join,
-                recover: self.recover,
-            }),
+        ClusterHosts {
+            namespace: (deployment == Deployment::Kubeadm)
+                .then(|| "kube-system".to_owned())
+                .or(self.namespace),
+            deployment,
+            ..ClusterHosts::default()
+        }
+    }
+
+    fn deployment(&self, kind: Kind) -> Result<Deployment, String> {
+        let unfit = |why: &str| {
+            Err(format!(
+                "{why} {}; set stop and start instead",
+                kind.as_str()
+            ))
         };
-        hosts.namespace = self.namespace.or(hosts.namespace);
-        hosts
+        match self.deployment.as_deref().unwrap_or("custom") {
+            "custom" => Ok(Deployment::Custom(CommandTemplates {
+                data_dir: self.data_dir.clone(),
+                stop: self.stop.clone(),
+                start: self.start.clone(),
+                join: self.join.clone(),
+                recover: self.recover.clone(),
+            })),
+            "systemd" => match kind.packaged_unit() {
+                Some(packaged) => Ok(Deployment::Systemd {
+                    unit: self
+                        .unit
+                        .as_deref()
+                        .unwrap_or(packaged)
+                        .trim_end_matches(".service")
+                        .to_owned(),
+                }),
+                None => unfit("Quorate cannot inspect a service of the kind"),
+            },
+            "kubeadm" if kind.is_part_of_kubeadm() => Ok(Deployment::Kubeadm),
+            "kubeadm" => unfit("kubeadm does not run"),
+            "statefulset" if kind.has_scripts_for_pods() => {
+                Ok(Deployment::StatefulSet(StatefulSet {
+                    namespace: self.namespace.clone().unwrap_or_default(),
+                    name: self.statefulset.clone().unwrap_or_default(),
+                }))
+            }
+            "statefulset" => unfit("Quorate cannot inspect a pod of the kind"),
+            other => Err(format!(
+                "expected \"systemd\", \"kubeadm\", \"statefulset\" or \"custom\"; found \"{other}\""
+            )),
+        }
     }
 }
 
@@ -125,53 +172,13 @@ pub fn aliases(sections: Vec<MachineSection>, errors: &mut KeyErrors) -> HostAli
     HostAliases::new(hosts)
 }
 
-fn preset(deployment: Option<&str>, kind: Kind) -> Result<ClusterHosts, String> {
-    match deployment {
-        None | Some("custom") => Ok(ClusterHosts::default()),
-        Some("systemd") => match kind.packaged_unit() {
-            Some(unit) => Ok(ClusterHosts {
-                deployment: Deployment::Systemd {
-                    unit: unit.to_owned(),
-                },
-                ..ClusterHosts::default()
-            }),
-            None => Err(format!(
-                "Quorate cannot inspect a service of the kind {}; set stop and start instead",
-                kind.as_str()
-            )),
-        },
-        Some("kubeadm") if kind.is_part_of_kubeadm() => Ok(ClusterHosts {
-            deployment: Deployment::Custom(CommandTemplates {
-                data_dir: Some("/var/lib/etcd".to_owned()),
-                stop: Some(KUBEADM_STOP.to_owned()),
-                start: Some(KUBEADM_START.to_owned()),
-                // The options belong into the manifest, and `kubeadm join` would add the member again.
-                join: None,
-                recover: None,
-            }),
-            namespace: Some("kube-system".to_owned()),
-            ..ClusterHosts::default()
-        }),
-        Some("kubeadm") => Err(format!(
-            "kubeadm does not run {}; set stop and start instead",
-            kind.as_str()
-        )),
-        Some(other) => Err(format!(
-            "expected \"systemd\", \"kubeadm\" or \"custom\"; found \"{other}\""
-        )),
-    }
-}
-
 /// Does not quote `text`: a command may contain a secret.
 fn template_error(text: &str, allowed: &[&str]) -> Option<String> {
     if text.trim().is_empty() || text.chars().any(is_control_or_bidi) {
         return Some("expected one line of text without control characters".to_owned());
     }
     let unknown = placeholders(text).find(|name| !allowed.contains(name))?;
-    let expected = match allowed {
-        [] => "none".to_owned(),
-        _ => format!("{{{}}}", allowed.join("} or {")),
-    };
+    let expected = format!("{{{}}}", allowed.join("} or {"));
     Some(format!(
         "unknown placeholder {{{unknown}}}; expected {expected}"
     ))

@@ -131,6 +131,7 @@ fn initial_view(state: &ClusterState) -> ClusterView {
         downgrade_to: None,
         needs_unseal_keys: false,
         is_seal_untested: false,
+        cluster_id: state.memory.lineage.cluster_id.clone(),
         thresholds: *thresholds,
         read_only: *read_only,
         tolerance_history: state.memory.tolerance_history.clone(),

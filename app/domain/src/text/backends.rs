@@ -2,7 +2,7 @@
 
 use quorate_model::{
     Action, ClusterView, Kind, MachineTask, Member, MemberId, MemberView, NextStep, RecoveryStep,
-    Registration,
+    Registration, StatefulSet,
 };
 
 use super::RecoveryFacts;
@@ -23,12 +23,15 @@ pub struct CommandEndpoint<'a> {
     /// The private certificate authority, if there is one.
     pub ca_file: Option<&'a str>,
     pub tls_server_name: Option<&'a str>,
+    /// The address of a pod does not work outside Kubernetes.
+    pub stateful_set: Option<&'a StatefulSet>,
 }
 
 impl<'a> CommandEndpoint<'a> {
     pub(crate) fn new(address: &'a str, registration: &'a Registration) -> Self {
         Self {
             address,
+            stateful_set: registration.hosts.deployment.stateful_set(),
             ca_file: registration.ca_file.as_deref(),
             tls_server_name: registration.tls_server_name.as_deref(),
         }

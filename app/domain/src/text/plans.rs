@@ -132,7 +132,12 @@ pub(crate) fn plan_notes(
                 .to_owned(),
         );
     }
-    if matches!(registration.hosts.deployment, Deployment::Systemd { .. }) {
+    if let (Goal::Resize { voters, .. }, Deployment::StatefulSet(_)) =
+        (goal, &registration.hosts.deployment)
+    {
+        notes.push(super::pods::replicas_note(*voters));
+    }
+    if registration.hosts.deployment.is_built_in() {
         return notes;
     }
     let removals = steps

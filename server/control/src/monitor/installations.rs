@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use quorate_audit_log::Draft;
 use quorate_model::{
-    Deployment, Installation, Permission, Registration,
+    Installation, Permission, Registration,
     audit::{AuditAction, EntryKind, Outcome},
     normalize_host,
 };
@@ -83,15 +83,12 @@ fn validate(registration: &Registration, installations: &[Installation]) -> Resu
     };
     Err(ControlError::invalid(
         what,
-        "Nothing was saved. Run `quorate ctl inspect` on a cluster with deployment = \"systemd\".",
+        "Nothing was saved. Run `quorate ctl inspect` on a cluster with a deployment in [clusters.hosts].",
     ))
 }
 
 fn is_of(registration: &Registration, installation: &Installation) -> bool {
-    match &registration.hosts.deployment {
-        Deployment::Systemd { unit } => installation.unit.strip_suffix(".service") == Some(unit),
-        Deployment::Custom(_) => false,
-    }
+    registration.hosts.deployment.unit().as_ref() == Some(&installation.unit)
 }
 
 /// Leaves out those of another unit, which are from an earlier configuration.

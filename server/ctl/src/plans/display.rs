@@ -113,6 +113,9 @@ fn print_instructions(step: &PlanStepResponse) {
     }
     if let Some(script) = &step.command {
         match (&step.host, step.task.known()) {
+            _ if let Some(task) = &step.machine_task => {
+                output::print(format!("Run {}:", task.place()))
+            }
             (Some(host), _) => output::print(format!("Run on {host}:")),
             (None, Some(Task::Recover { .. })) => output::print("Run where Quorate is installed:"),
             (None, _) => output::print("Run:"),

@@ -24,7 +24,7 @@ use crate::{
     exit::Exit,
     output,
     preview::{Outline, ask},
-    runner::{Job, RunArgs, shell::Shell},
+    runner::{Job, RunArgs},
 };
 
 // Shared with `quorate recover`. No doc comment, because clap would show it as the help of both.
@@ -109,11 +109,12 @@ impl RecoveryArgs {
             }
         });
         unknown::warn(&preview);
-        let shell = Shell::from_environment();
         let mut job = None;
         if run.run && (args.dry_run || !outline.is_refused()) {
-            let admitted = Job::admit(client, &cluster, &typed, &preview, run).await?;
-            job.insert(admitted).check(&shell, &args.into()).await?;
+            let mut admitted = Job::admit(client, &cluster, &typed, &preview, run).await?;
+            let shell = admitted.shell().await;
+            admitted.check(&shell, &args.into()).await?;
+            job = Some((admitted, shell));
         }
         // The preview for a healthy cluster contains a refusal, and is its runbook.
         if args.dry_run {
@@ -130,9 +131,9 @@ impl RecoveryArgs {
             output::print_error("quorate: that is not the cluster's name; nothing was changed");
             return Ok(Exit::Failed);
         }
-        let attendant = job
-            .as_mut()
-            .map_or(Attendant::Person, |job| Attendant::Runner(job, &shell));
+        let attendant = job.as_mut().map_or(Attendant::Person, |(job, shell)| {
+            Attendant::Runner(job, shell)
+        });
         submit(client, goal, &preview, args, attendant).await
     }
 }

@@ -93,8 +93,13 @@ impl HostReplacement<'_> {
                 );
             }
         }
-        let shell = Shell::from_environment();
+        let shell = Shell::ssh();
         for job in &mut jobs {
+            if job.has_pods() {
+                return Err(crate::runner::misused(
+                    "a pod has no machine to replace. Run: quorate ctl replace CLUSTER POD --run",
+                ));
+            }
             job.check(&shell, &args.into()).await?;
         }
         let worst = outlines.iter().max_by_key(|outline| outline.is_refused());

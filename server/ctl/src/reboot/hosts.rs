@@ -9,7 +9,7 @@ use std::{
 use quorate_api::{
     ClusterResponse, DeploymentResponse, MaintenanceResponse,
     client::ApiClient,
-    endpoints::{GetCluster, GetDeployment, ListHosts},
+    endpoints::{GetCluster, GetListHosts},
 };
 use quorate_deployments::quoted;
 use quorate_model::{
@@ -94,11 +94,11 @@ impl RebootMember {
     }
 
     async fn verify(&mut self, shell: &Shell, cluster: DeploymentResponse) -> Result<(), CtlError> {
-        let Deployment::Systemd { unit } = &cluster.deployment else {
+        if !cluster.deployment.is_built_in() {
             return Ok(());
-        };
+        }
         let host = &self.addresses.host;
-        let found = inspect(shell, cluster.kind, unit, host)
+        let found = inspect(shell, &cluster, host)
             .await
             .map_err(|error| error.report(host))?;
         quorate_inspection::verify(cluster.kind, &found, &self.task(MachineAction::Reboot))
@@ -223,6 +223,20 @@ pub async fn select(client: &ApiClient, args: &RebootArgs) -> Result<Vec<RebootH
             .filter(|host| is_judged(host, &verdicts))
             .flat_map(|host| &host.members)
         {
+            let deployment = GetDeployment {
+                name: listed.cluster.to_string(),
+            };
+            if client
+                .get(&deployment)
+                .await?
+                .deployment
+                .stateful_set()
+                .is_some()
+            {
+                return Err(refused(format!(
+                    "{name} is a pod. Name only machines, and empty its node with `kubectl drain` before a reboot"
+                )));
+            }
             let cluster = client
                 .get(&GetCluster {
                     name: listed.cluster.to_string(),

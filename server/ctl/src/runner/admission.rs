@@ -6,7 +6,7 @@ use quorate_api::{PlanResponse, PlanStepResponse};
 use quorate_domain::plan::task_digest;
 use quorate_model::{
     Expect, Goal, MachineAction as Action, MachineTask, MemberId, PeerAddress, PlanStepKind,
-    PlanStepState, RecoveryStep, Task,
+    PlanStepState, RecoveryStep, StatefulSet, Task,
 };
 
 use super::shell::is_host;
@@ -121,6 +121,35 @@ impl Admitted {
             }
         }
         Ok(())
+    }
+
+    /// The user names no pods, so their numbers must fit the typed size. Only pods get that freedom.
+    pub fn require_pods_of(&self, set: Option<&StatefulSet>) -> Result<(), String> {
+        let fits = |task: &MachineTask| {
+            let (Some(set), Some(_)) = (set, &task.identity) else {
+                return set.is_none()
+                    && task.identity.is_none()
+                    && !matches!(task.action, Action::ScaleDown { .. });
+            };
+            set.number_of(&task.member.host).is_some_and(|number| {
+                match (&self.goal, &task.action) {
+                    (Goal::Resize { voters, .. }, Action::ScaleDown { .. }) => number >= *voters,
+                    // It would stop all pods.
+                    (goal, Action::KeepOff) => matches!(goal, Goal::Recover { from: None, .. }),
+                    (Goal::Resize { voters, .. }, _) => number < *voters,
+                    (_, action) => *action != Action::Reboot,
+                }
+            })
+        };
+        self.tasks()
+            .find(|(_, task)| !fits(task))
+            .map_or(Ok(()), |(_, task)| {
+                Err(format!(
+                    "the task {} on {} does not fit your command and the deployment",
+                    task.action.name(),
+                    task.member.host
+                ))
+            })
     }
 
     pub fn task(&self, index: usize) -> Option<&MachineTask> {
@@ -319,7 +348,7 @@ impl<'a> Rules<'a> {
             ));
         }
         let mut name = None;
-        if let Some(words) = self.words_for(&task.action) {
+        if let Some(words) = self.words_for(task) {
             name = self.take_word(words, step, task);
             if name.is_none()
                 && task.action == Action::KeepOff
@@ -362,6 +391,7 @@ impl<'a> Rules<'a> {
             Action::Restart => restarts && self.typed.expect() != Expect::Reboot,
             Action::Reboot => restarts && self.typed.expect() == Expect::Reboot,
             Action::Join { .. } | Action::RequestJoin { .. } => changes_members,
+            Action::ScaleDown { .. } => matches!(self.typed, Goal::Resize { .. }),
             Action::KeepOff => changes_members || recovers || undoes,
             Action::Start | Action::Unseal { .. } => recovers || undoes,
             Action::Retire | Action::Reach => recovers,
@@ -377,8 +407,15 @@ impl<'a> Rules<'a> {
     }
 
     /// The words of which one must name the member; `None` if the user has left the choice to the planner.
-    fn words_for(&self, action: &Action) -> Option<&'a [String]> {
-        match (self.typed, action) {
+    fn words_for(&self, task: &MachineTask) -> Option<&'a [String]> {
+        let is_pod = task.identity.is_some();
+        match (self.typed, &task.action) {
+            // `require_pods_of` checks their numbers.
+            (Goal::Resize { .. }, _) if is_pod => None,
+            (Goal::Recover { .. }, _) if is_pod && self.snapshot.is_some() => None,
+            (Goal::Replace { member, with }, _) if is_pod || with.is_empty() => {
+                Some(std::slice::from_ref(member))
+            }
             (typed, Action::Join { .. } | Action::RequestJoin { .. }) => Some(typed.with()),
             (Goal::Replace { member, .. }, _) => Some(std::slice::from_ref(member)),
             (Goal::Resize { remove, .. }, _) => Some(remove),
@@ -415,7 +452,15 @@ impl<'a> Rules<'a> {
             } else {
                 is_id || member.name == *word || names_host(word, &member.host)
             };
-            is_member || host_of_entry(word).eq_ignore_ascii_case(&member.host)
+            // The successor of a member with a random ID does not have that ID.
+            let is_successor = is_replaced
+                && is_generated_id(word)
+                && (task.identity.is_some() || self.typed.with().is_empty());
+            let is_pod = task.identity.is_some() && names_host(&member.host, word);
+            is_member
+                || is_successor
+                || is_pod
+                || host_of_entry(word).eq_ignore_ascii_case(&member.host)
         };
         let mut named = words.iter().map(String::as_str).filter(is_named);
         named.find(|word| task.is_check || self.used.insert((word, task.action.name())))

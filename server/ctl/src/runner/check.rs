@@ -16,7 +16,7 @@ use super::{
     admission::{is_generated_id, names_host},
     boot, failed,
     inspect::{InspectError, inspect},
-    misused, refused,
+    misused, pods, refused,
     shell::{Shell, ShellError},
     words::describe,
 };
@@ -109,6 +109,16 @@ impl Job {
                 other => other?,
             };
             print_installation(found.as_ref());
+            // Only the user knows whether the volume of a pod that does not run will return.
+            if self.has_pods()
+                && self.is_typed_as_gone(host)
+                && self.admitted.only_keeps_off(host)
+                && found.as_ref().is_some_and(|found| !found.is_running)
+            {
+                self.declare_gone(host, &"the pod does not run")?;
+                self.refill = None;
+                continue;
+            }
             for step in &remaining {
                 if let Some(task) = step.task().filter(|task| task.member.host == *host) {
                     self.check_task(shell, task, step.typed_name.as_deref(), found.as_ref())
@@ -139,8 +149,15 @@ impl Job {
             scripts = vec![quorate_deployments::reboot(&id)];
         }
         if let Some(installation) = found {
+            let warning = pods::check(
+                &self.admitted.goal,
+                &task.action,
+                self.args.before.is_some(),
+                installation,
+            )
+            .map_err(refused)?;
             let check = self.script_of(&task.as_check(), typed_name, found)?;
-            match shell.run(host, check.body()).await {
+            let checked = match shell.run(host, check.body()).await {
                 Err(ShellError::Failed { output }) => {
                     output.print(host);
                     return Err(refused(format!(
@@ -150,6 +167,16 @@ impl Job {
                 }
                 other => other.map_err(HostError::on(host))?,
             };
+            let printed = checked
+                .stdout
+                .lines()
+                .filter_map(|line| line.strip_prefix("warning: "));
+            for warning in printed
+                .filter(|_| self.has_pods())
+                .chain(warning.as_deref())
+            {
+                output::print_error(format!("  warning: {warning}"));
+            }
             if installation.has_data
                 && (task.member.is_new || matches!(task.action, MachineAction::Join { .. }))
                 && moves_data(&task.action)
@@ -172,9 +199,13 @@ impl Job {
                 .args
                 .before
                 .as_ref()
-                .map(|line| quorate_deployments::before(&task.job, line));
-            for script in before.iter().chain(&scripts) {
-                let text = format!("# {}\n{}", output::plain(&describe(task)), script.body());
+                .map(|line| self.before_script(task, line));
+            for script in before
+                .as_deref()
+                .into_iter()
+                .chain(scripts.iter().map(Script::body))
+            {
+                let text = format!("# {}\n{script}", output::plain(&describe(task)));
                 if self.consent.json {
                     output::print_error_lines(text)
                 } else {
@@ -185,13 +216,27 @@ impl Job {
         Ok(())
     }
 
-    fn declare_gone(&mut self, host: &str, error: &ShellError) -> Result<(), CtlError> {
+    fn is_typed_as_gone(&self, host: &str) -> bool {
+        self.args.gone.iter().any(|typed| names_host(typed, host))
+    }
+
+    /// The script for the user's own command. For pods, it runs on this machine, in each turn.
+    pub(super) fn before_script(&self, task: &MachineTask, command: &str) -> String {
+        if self.has_pods() {
+            command.to_owned()
+        } else {
+            quorate_deployments::before(&task.job, command)
+                .body()
+                .to_owned()
+        }
+    }
+
+    fn declare_gone(&mut self, host: &str, error: &dyn std::fmt::Display) -> Result<(), CtlError> {
         output::print_error(format!("{host}: {error}"));
-        let is_declared = self.args.gone.iter().any(|typed| names_host(typed, host));
         let advice = format!(
             "{host} cannot be kept off. If it will not return with its data, add --gone {host}"
         );
-        if is_declared {
+        if self.is_typed_as_gone(host) {
             output::print_error(format!(
                 "  {host} is declared gone. Make sure that it stays off."
             ));
@@ -218,8 +263,8 @@ impl Job {
                 .await
                 .map(|_| None)
                 .map_err(HostError::on(host)),
-            Deployment::Systemd { unit } => {
-                match inspect(shell, self.deployment.kind, unit, host).await {
+            Deployment::Systemd { .. } | Deployment::Kubeadm | Deployment::StatefulSet(_) => {
+                match inspect(shell, &self.deployment, host).await {
                     Ok(installation) => Ok(Some(installation)),
                     Err(InspectError::Shell(error)) => Err(HostError::on(host)(error)),
                     Err(InspectError::Refused(cause)) => {
@@ -305,6 +350,7 @@ fn may_be_named(installation: &Installation, typed: &str) -> bool {
         || installation.member_name.as_deref() == Some(typed)
         || names_host(typed, &installation.host)
         || names_host(typed, &installation.hostname)
+        || (installation.pod.is_some() && names_host(&installation.host, typed))
 }
 
 pub(super) fn print_installation(found: Option<&Installation>) {
@@ -316,7 +362,10 @@ pub(super) fn print_installation(found: Option<&Installation>) {
         };
         output::print_error(format!(
             "{}: {} {state}; user {}, data in {}",
-            found.host, found.unit, found.user, found.data_dir
+            found.host,
+            found.image.as_ref().unwrap_or(&found.unit),
+            found.user,
+            found.data_dir
         ));
     }
 }

@@ -1,15 +1,15 @@
-//! Inspects a host over ssh, and `quorate ctl inspect`.
+//! Inspects a host or a pod, and `quorate ctl inspect`.
 
 use std::collections::BTreeSet;
 
 use clap::Args;
 use quorate_api::{
-    SaveInstallationsRequest,
+    DeploymentResponse, SaveInstallationsRequest,
     client::ApiClient,
     endpoints::{GetCluster, GetDeployment, SaveInstallations},
 };
 use quorate_inspection::InspectionRefusal;
-use quorate_model::{Deployment, Installation, Kind, PeerAddress};
+use quorate_model::{Deployment, Installation, PeerAddress};
 use serde_json::json;
 
 use super::shell::{Shell, ShellError};
@@ -40,11 +40,10 @@ impl InspectError {
     }
 }
 
-/// Finds out how `unit` is installed on `host`. Changes nothing.
+/// Finds out how the member is installed on `host`. Changes nothing.
 pub async fn inspect(
     shell: &Shell,
-    kind: Kind,
-    unit: &str,
+    cluster: &DeploymentResponse,
     host: &str,
 ) -> Result<Installation, InspectError> {
     let run = |script: String| async move {
@@ -57,7 +56,7 @@ pub async fn inspect(
             InspectError::Shell(error)
         })
     };
-    quorate_inspection::inspect(kind, unit, host, run).await
+    quorate_inspection::inspect(cluster.kind, &cluster.deployment, host, run).await
 }
 
 #[derive(Debug, Args)]
@@ -79,24 +78,24 @@ impl InspectArgs {
             .get(&GetDeployment { name: name.clone() })
             .await?
             .value;
-        let Deployment::Systemd { unit } = &cluster.deployment else {
+        let Some(unit) = cluster.deployment.unit() else {
             let text = format!(
-                "cannot inspect {name}: set deployment = \"systemd\" in its [clusters.hosts], and reload Quorate"
+                "cannot inspect {name}: set deployment = \"systemd\", \"kubeadm\" or \"statefulset\" in its [clusters.hosts], and reload Quorate"
             );
             return Err(CtlError::Ended(Exit::Refused, text));
         };
         let hosts = if self.hosts.is_empty() {
-            hosts_of(client, &name).await?
+            hosts_of(client, &name, &cluster.deployment).await?
         } else {
             self.hosts
         };
         output::print_error(format!("Inspecting {unit} on {}.", hosts.join(", ")));
-        let shell = Shell::from_environment();
+        let shell = Shell::of(&cluster.deployment).await;
         let mut exit = Exit::Done;
         let mut installations = Vec::new();
         let mut failures = Vec::new();
         for host in &hosts {
-            match inspect(&shell, cluster.kind, unit, host).await {
+            match inspect(&shell, &cluster, host).await {
                 Ok(installation) => {
                     if !self.read.json {
                         print(&installation);
@@ -127,7 +126,11 @@ impl InspectArgs {
 }
 
 /// As the tasks of plans name them.
-async fn hosts_of(client: &ApiClient, name: &str) -> Result<Vec<String>, CtlError> {
+async fn hosts_of(
+    client: &ApiClient,
+    name: &str,
+    deployment: &Deployment,
+) -> Result<Vec<String>, CtlError> {
     let cluster = client
         .get(&GetCluster {
             name: name.to_owned(),
@@ -143,7 +146,12 @@ async fn hosts_of(client: &ApiClient, name: &str) -> Result<Vec<String>, CtlErro
                 .filter(|address| !address.is_empty())
                 .or(member.api_address.as_ref())
         })
-        .map(|address| PeerAddress::host_of(address).to_owned())
+        .map(|address| {
+            let pod = deployment
+                .stateful_set()
+                .and_then(|set| set.pod_of(address));
+            pod.unwrap_or_else(|| PeerAddress::host_of(address).to_owned())
+        })
         .collect();
     if hosts.is_empty() {
         let text = format!("no member of {name} is known; name the machines with --host");
@@ -170,12 +178,25 @@ fn print(found: &Installation) {
     } else {
         ""
     };
+    let pod = found.pod.as_ref();
     output::print(found.host.as_str());
     for (label, value) in [
+        match pod {
+            Some(_) => ("StatefulSet", format!("{}: {state}", found.unit)),
+            None => (
+                "Service",
+                format!("{}: {state}, {boot} at boot", found.unit),
+            ),
+        },
         (
-            "Service",
-            format!("{}: {state}, {boot} at boot", found.unit),
+            "Managed by",
+            optional(&pod.and_then(|pod| pod.managed_by.clone())),
         ),
+        (
+            "Claim",
+            optional(&pod.map(|pod| format!("{}-{}", pod.volume, found.hostname))),
+        ),
+        ("Image", optional(&found.image)),
         ("User", found.user.clone()),
         ("Program", found.program.clone()),
         ("Version", optional(&found.version)),

@@ -1,4 +1,4 @@
-//! `--refill`: after a recovery, a second plan adds a voter on each named host.
+//! `--refill`: after a recovery, a second plan adds a voter on each named host, or on each former pod.
 
 use std::{
     collections::BTreeSet,
@@ -10,7 +10,9 @@ use quorate_api::{
     client::Received,
     endpoints::{ListPlans, SubmitPlan},
 };
-use quorate_model::{Goal, MachineAction, MachineTask, TaskMember, TaskPeer};
+use quorate_model::{
+    Goal, MachineAction, MachineTask, SourceKind, StatefulSet, TaskMember, TaskPeer,
+};
 
 use super::{
     Job, RunArgs,
@@ -24,15 +26,15 @@ use crate::{
     error::CtlError, exit::Exit, output, plans::is_nothing_to_do, show::ReadArgs, wait::Waiter,
 };
 
-/// The polls need a moment to describe the recovered cluster.
-const SETTLES_WITHIN: Duration = Duration::from_secs(30);
+/// The polls need a moment to describe the recovered cluster, and pods may join between a preview and its start.
+const SETTLES_WITHIN: Duration = Duration::from_secs(90);
 
 pub struct Refill {
     voters: u32,
     /// As for `--with`.
     with: Vec<String>,
-    /// The recovery has ended before this run, so some of the hosts may have joined.
-    has_begun: bool,
+    /// Also if the recovery has ended before this run, because some of the hosts may have joined.
+    is_checked: bool,
 }
 
 impl Refill {
@@ -63,9 +65,14 @@ impl Refill {
                 .iter()
                 .flat_map(|member| member.api_address.iter().chain([&member.address]));
             // A retired host gets the name that its certificates have.
-            let mut shown = admitted.tasks().map(|(_, task)| &task.member.host);
-            let full = shown.find(|host| names_host(entry, host)).unwrap_or(entry);
-            if !kept.any(|address| address == entry || names_host(entry, host_of_entry(address)))
+            let mut shown = admitted.tasks().map(|(_, task)| &task.member);
+            // kubeadm names a member after its machine, and uses only the IP address.
+            let is_meant = |member: &&TaskMember| {
+                names_host(entry, &member.host)
+                    || (member.name == *entry && member.host.parse::<std::net::IpAddr>().is_ok())
+            };
+            let full = shown.find(is_meant).map_or(entry, |member| &member.host);
+            if !kept.any(|address| address == entry || names_host(full, host_of_entry(address)))
                 && !with.contains(full)
             {
                 with.push(full.clone());
@@ -75,8 +82,36 @@ impl Refill {
         Ok((added > 0).then_some(Self {
             voters: plan.after.quorum.voters.saturating_add(added),
             with,
-            has_begun: plan.state.is_final(),
+            is_checked: plan.state.is_final(),
         }))
+    }
+
+    /// Back to the former number of voters, unless the recovery keeps them all.
+    pub fn of_pods(admitted: &Admitted, plan: &PlanResponse, set: &StatefulSet) -> Option<Self> {
+        let kept = admitted.tasks().find_map(|(_, task)| {
+            set.number_of(&task.member.host).filter(|_| {
+                matches!(
+                    task.action,
+                    MachineAction::WritePeers { .. } | MachineAction::Load { .. }
+                )
+            })
+        })?;
+        let sources = plan.recovery.as_ref()?.sources.iter();
+        let former = sources
+            .filter(|source| source.kind == SourceKind::Voter)
+            .count();
+        let voters = u32::try_from(former)
+            .ok()
+            .filter(|voters| *voters > kept.max(1))?;
+        Some(Self {
+            voters,
+            with: (0..voters)
+                .filter(|number| *number != kept)
+                .map(|number| set.pod(number))
+                .collect(),
+            // The tasks of the recovery have checked these pods.
+            is_checked: true,
+        })
     }
 
     pub fn hosts(&self) -> impl Iterator<Item = &str> {
@@ -95,7 +130,7 @@ impl Job {
         for host in self
             .refill
             .iter()
-            .filter(|refill| !refill.has_begun)
+            .filter(|refill| !refill.is_checked)
             .flat_map(Refill::hosts)
         {
             let Some(found) = self.look_at(shell, host).await? else {
@@ -133,6 +168,30 @@ impl Job {
         recovery: &PlanResponse,
         read: &ReadArgs,
     ) -> Result<Option<(Received<PlanResponse>, Exit)>, CtlError> {
+        let began = Instant::now();
+        loop {
+            match self.start_refill(shell, waiter, recovery).await {
+                Ok(Some((mut job, id))) => {
+                    return job.follow(shell, waiter, &id, read).await.map(Some);
+                }
+                Ok(None) => return Ok(None),
+                Err(error) if is_nothing_to_do(&error) => return Ok(None),
+                Err(CtlError::Problem(problem))
+                    if matches!(problem.status, 409 | 412 | 422)
+                        && began.elapsed() < SETTLES_WITHIN
+                        && waiter.pause().await => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Returns the job, and the ID of its plan.
+    async fn start_refill(
+        &self,
+        shell: &Shell,
+        waiter: &mut Waiter<'_>,
+        recovery: &PlanResponse,
+    ) -> Result<Option<(Self, String)>, CtlError> {
         let Some(refill) = &self.refill else {
             return Ok(None);
         };
@@ -147,12 +206,12 @@ impl Job {
             ticket: recovery.ticket.clone(),
             ..SubmitPlanRequest::new(GoalName::Resize)
         };
-        let mut plan = match open_or_preview(waiter, &endpoint, &request).await {
-            Err(error) if is_nothing_to_do(&error) => return Ok(None),
-            other => other?,
-        };
+        let mut plan = open_or_preview(waiter, &endpoint, &request).await?;
         let goal = Goal::resize(refill.voters, refill.with.clone());
         let admitted = admission::admit(&endpoint.name, &goal, &plan).map_err(refused)?;
+        admitted
+            .require_pods_of(self.deployment.deployment.stateful_set())
+            .map_err(refused)?;
         let is_shown = |task: &MachineTask| {
             task.action != MachineAction::KeepOff
                 && refill
@@ -187,7 +246,7 @@ impl Job {
                 .await?
                 .value;
         }
-        job.follow(shell, waiter, &plan.id, read).await.map(Some)
+        Ok(Some((job, plan.id)))
     }
 }
 
@@ -213,19 +272,6 @@ async fn open_or_preview(
     if let Some(plan) = open.value.items.into_iter().find(is_refill) {
         return Ok(plan);
     }
-    let began = Instant::now();
-    loop {
-        let error = match waiter
-            .retry(async || client.dry_run(endpoint, request).await)
-            .await
-        {
-            Ok(preview) => return Ok(preview.value),
-            Err(error) => error,
-        };
-        let may_pass = matches!(&error, CtlError::Problem(problem) if problem.status == 422)
-            && !is_nothing_to_do(&error);
-        if !may_pass || began.elapsed() > SETTLES_WITHIN || !waiter.pause().await {
-            return Err(error);
-        }
-    }
+    let preview = waiter.retry(async || client.dry_run(endpoint, request).await);
+    Ok(preview.await?.value)
 }

@@ -1,4 +1,5 @@
-//! Runs scripts on hosts with the user's own `ssh`. It knows nothing about plans.
+//! Runs scripts on hosts with the user's own `ssh`, and those for pods here, with their `kubectl`. It
+//! knows nothing about plans.
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +9,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_model::Secret;
+use quorate_model::{Deployment, Secret};
 use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _},
@@ -87,24 +88,53 @@ impl ShellError {
     }
 }
 
-/// The user's `ssh`, or the command line in `QUORATE_SSH`.
+/// The user's `ssh`, or the command line in `QUORATE_SSH`. Likewise `kubectl` and `QUORATE_KUBECTL`.
 pub struct Shell {
     command_line: String,
+    /// Only with kubectl. It is read once, because another terminal may switch it.
+    context: Option<String>,
     /// For sudo. A host gets only the one that was typed for it.
     passwords: Mutex<BTreeMap<String, Secret>>,
 }
 
 impl Shell {
-    pub fn from_environment() -> Self {
-        let own = std::env::var("QUORATE_SSH").ok();
+    pub fn ssh() -> Self {
+        Self::new("QUORATE_SSH", "exec ssh")
+    }
+
+    fn new(variable: &str, default: &str) -> Self {
+        let own = std::env::var(variable).ok();
         let own = own.filter(|line| !line.trim().is_empty());
         Self {
-            command_line: own.unwrap_or_else(|| "exec ssh".to_owned()),
+            command_line: own.unwrap_or_else(|| default.to_owned()),
+            context: None,
             passwords: Mutex::default(),
         }
     }
 
-    /// Runs `body` as root. On a terminal, it asks once for each host whose sudo needs a password.
+    /// For a StatefulSet, it prints the context.
+    pub async fn of(deployment: &Deployment) -> Self {
+        if deployment.stateful_set().is_none() {
+            return Self::ssh();
+        }
+        let mut shell = Self {
+            context: Some(String::new()),
+            ..Self::new("QUORATE_KUBECTL", "exec kubectl")
+        };
+        // In a pod, kubectl works without one. Any other failure shows at the next call.
+        let current = "kubectl config view --minify --output 'jsonpath={.current-context} {.clusters[0].cluster.server}'";
+        let printed = shell.run("", current).await.unwrap_or_default().stdout;
+        match printed.rsplit_once(' ') {
+            Some((context, server)) => {
+                output::print_error(format!("Context of kubectl: {context} ({server})"));
+                shell.context = Some(context.to_owned());
+            }
+            None => output::print_error("Context of kubectl: none"),
+        }
+        shell
+    }
+
+    /// Runs `body`, on a host as root. On a terminal, it asks once for each host whose sudo needs a password.
     pub async fn run(&self, host: &str, body: &str) -> Result<ScriptOutput, ShellError> {
         let body = format!("echo {STARTED}; exec </dev/null\n{body}");
         let mut asked = 0;
@@ -151,7 +181,7 @@ impl Shell {
         body: &str,
         input: impl AsyncRead,
     ) -> Result<ScriptOutput, ShellError> {
-        self.capture(host, &format!("echo {STARTED}"), body, input)
+        self.capture(host, ":", &format!("echo {STARTED}\n{body}"), input)
             .await
     }
 
@@ -190,6 +220,24 @@ impl Shell {
         prelude: &str,
         body: &str,
     ) -> Result<Command, ShellError> {
+        let mut command = Command::new("sh");
+        command.env_remove("QUORATE_TOKEN").kill_on_drop(true);
+        if let Some(context) = &self.context {
+            let kubectl = format!(
+                "unset -f kubectl; {} --context={} \"$@\"",
+                self.command_line,
+                word(context)
+            );
+            // With a terminal, kubectl replaces the shell, so that it ends when the prompt is closed.
+            let script = match terminal {
+                "-t" => format!("kubectl() {{ {kubectl}; }}\n{body}"),
+                _ => format!("echo {CONNECTED}; kubectl() ({kubectl})\n{body}"),
+            };
+            command
+                .args(["-c", &script])
+                .env("HELM_KUBECONTEXT", context);
+            return Ok(command);
+        }
         if !is_host(host) {
             return Err(ShellError::NotStarted(
                 "this is not the name or the address of a host".to_owned(),
@@ -197,7 +245,6 @@ impl Shell {
         }
         // Only ssh itself may exit with 255.
         let outer = word(&format!("{prelude}; \"$@\" || exit 1"));
-        let mut command = Command::new("sh");
         command
             .args([
                 "-c",
@@ -207,9 +254,7 @@ impl Shell {
             ])
             .args(TIME_LIMITS)
             .args(["--", host.trim_matches(['[', ']'])])
-            .arg(format!("sh -c {outer} sh sh -c {}", word(body)))
-            .env_remove("QUORATE_TOKEN")
-            .kill_on_drop(true);
+            .arg(format!("sh -c {outer} sh sh -c {}", word(body)));
         Ok(command)
     }
 }
@@ -311,7 +356,7 @@ mod tests {
     async fn send(command_line: &str, body: &str) -> Result<String, ShellError> {
         let shell = Shell {
             command_line: command_line.to_owned(),
-            passwords: Default::default(),
+            ..Shell::ssh()
         };
         Ok(shell.send("h1", body, &b"input"[..]).await?.stdout)
     }

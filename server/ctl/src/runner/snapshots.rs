@@ -8,7 +8,7 @@ use quorate_api::{
     endpoints::{GetSnapshot, UploadSnapshot},
 };
 use quorate_deployments::{discard_snapshot, receive_snapshot};
-use quorate_model::MachineTask;
+use quorate_model::{Installation, MachineTask};
 use reqwest::Body;
 use tokio_util::io::StreamReader;
 
@@ -58,13 +58,18 @@ impl Job {
             }
             let host = &task.member.host;
             output::print_error(format!("  {host}: receive the snapshot"));
+            let found = self.look_at_pod(shell, host).await?;
             let mut failure = None;
             let parts = content::open(client, snapshot, &self.args.recovery.identity).await?;
             let parts = parts
                 .map_ok(Cursor::new)
                 .inspect_err(|error: &io::Error| failure = Some(error.to_string()));
             let sent = shell
-                .send(host, &receive_snapshot(task), StreamReader::new(parts))
+                .send(
+                    host,
+                    &receive_snapshot(task, &self.target(found.as_ref())),
+                    StreamReader::new(parts),
+                )
                 .await;
             if let Some(cause) = failure {
                 return Err(failed(format!("cannot read the snapshot: {cause}")).into());
@@ -85,6 +90,19 @@ impl Job {
             .await?)
     }
 
+    /// A pod gets its copy in its volume.
+    async fn look_at_pod(
+        &self,
+        shell: &Shell,
+        host: &str,
+    ) -> Result<Option<Installation>, HostError> {
+        if self.has_pods() {
+            self.look_at(shell, host).await
+        } else {
+            Ok(None)
+        }
+    }
+
     /// Also removes what a killed runner has left.
     pub(super) async fn discard_snapshots(&self, shell: &Shell) {
         for (_, task) in self
@@ -93,8 +111,13 @@ impl Job {
             .filter(|(_, task)| needs_snapshot(task))
         {
             let host = &task.member.host;
+            let found = self.look_at_pod(shell, host).await.unwrap_or_default();
             if let Err(error) = shell
-                .send(host, &discard_snapshot(task), tokio::io::empty())
+                .send(
+                    host,
+                    &discard_snapshot(task, &self.target(found.as_ref())),
+                    tokio::io::empty(),
+                )
                 .await
             {
                 output::print_error(format!(

@@ -36,6 +36,9 @@ const RECONNECTS_WITHIN: Duration = Duration::from_secs(30);
 /// How long a step may last before the runner looks at the service.
 const STALLED_AFTER: Duration = Duration::from_secs(60);
 
+/// How long a pod with `retry_join` may take from the readiness of the one before until Quorate lists it.
+const POD_JOINS_WITHIN: Duration = Duration::from_secs(20);
+
 /// What a run remembers between polls. Steps are named by their index among the manual ones.
 #[derive(Default)]
 pub struct RunState {
@@ -366,6 +369,16 @@ impl Job {
     ) -> Result<(), HostError> {
         let host = &task.member.host;
         let mut found = self.verified(shell, turn.index, task).await?;
+        // It would be emptied just as it joins. The claim fails if the plan has gone on.
+        if matches!(task.action, Action::Join { .. })
+            && !task.is_check
+            && found.as_ref().is_some_and(|found| {
+                found.pod.is_some() && found.joins_by_itself && found.starts_at_boot
+            })
+        {
+            let _ = tokio::time::timeout(POD_JOINS_WITHIN, end_of_wait(waiter.client(), turn.plan))
+                .await;
+        }
         let boot_id = match task.action {
             Action::Reboot => Some(
                 boot::boot_id(shell, host)
@@ -382,12 +395,7 @@ impl Job {
             .and_then(|plan| plan.current()?.1.maintenance.clone());
         if let Some(command) = self.args.before.as_ref().filter(|_| claimed.is_some()) {
             output::print_error(format!("  {host}: {command}"));
-            let result = run_script(
-                shell,
-                host,
-                quorate_deployments::before(&task.job, command).body(),
-            )
-            .await;
+            let result = run_script(shell, host, &self.before_script(task, command)).await;
             turn.reported(waiter, Some(TaskPart::Before), result)
                 .await?;
             // It may have changed the installation, and have taken long.
@@ -565,20 +573,37 @@ impl Job {
     }
 
     async fn print_log(&self, shell: &Shell, host: &str) {
-        if let Deployment::Systemd { unit } = &self.deployment.deployment {
-            print_log(shell, host, unit).await;
-        }
+        print_log(shell, host, &self.deployment.deployment).await;
     }
 }
 
-/// Prints the last log lines of `unit`, if `host` responds.
-pub async fn print_log(shell: &Shell, host: &str, unit: &str) {
-    let command = format!(
-        "journalctl --no-pager --quiet --lines=20 --unit={}",
-        quoted(unit)
-    );
+/// Prints the last log lines of the member on `host`, if that responds.
+pub async fn print_log(shell: &Shell, host: &str, deployment: &Deployment) {
+    let (source, command) = match deployment {
+        Deployment::Systemd { unit } => (
+            unit.as_str(),
+            format!(
+                "journalctl --no-pager --quiet --lines=20 --unit={}",
+                quoted(unit)
+            ),
+        ),
+        Deployment::Kubeadm => (
+            "etcd",
+            r#"tail -n 20 "$(ls -t /var/log/pods/kube-system_etcd-*/etcd/*.log | head -n 1)""#
+                .to_owned(),
+        ),
+        Deployment::StatefulSet(set) => (
+            "the server",
+            format!(
+                "kubectl --namespace={} logs --tail=20 {}",
+                quoted(&set.namespace),
+                quoted(host)
+            ),
+        ),
+        Deployment::Custom(_) => return,
+    };
     if let Ok(log) = shell.run(host, &command).await {
-        output::print_error(format!("The last log lines of {unit} on {host}:"));
+        output::print_error(format!("The last log lines of {source} on {host}:"));
         log.print(host);
     }
 }
@@ -587,7 +612,7 @@ const fn leaves_running(task: &MachineTask) -> bool {
     !task.is_check
         && !matches!(
             task.action,
-            Action::KeepOff | Action::Retire | Action::SwitchBack { .. }
+            Action::KeepOff | Action::Retire | Action::ScaleDown { .. } | Action::SwitchBack { .. }
         )
 }
 

@@ -16,12 +16,19 @@ impl Job {
             return output::print_error(format!("This plan of {cluster} has no tasks on hosts."));
         }
         let means = match &self.deployment.deployment {
-            Deployment::Systemd { unit } => format!("the service {unit:?}"),
-            Deployment::Custom(_) => "custom commands".to_owned(),
+            Deployment::Systemd { unit } => {
+                format!("over ssh and as root, with the service {unit:?}")
+            }
+            Deployment::Kubeadm => {
+                "over ssh and as root, with the static pods of kubeadm".to_owned()
+            }
+            Deployment::StatefulSet(set) => format!(
+                "with kubectl, on the StatefulSet {:?} in the namespace {:?}",
+                set.name, set.namespace
+            ),
+            Deployment::Custom(_) => "over ssh and as root, with custom commands".to_owned(),
         };
-        output::print_error(format!(
-            "Tasks for {cluster}, over ssh and as root, with {means}:"
-        ));
+        output::print_error(format!("Tasks for {cluster}, {means}:"));
         let snapshot = self.admitted.snapshot.as_deref().unwrap_or_default();
         for step in &self.admitted.steps {
             let text = match &step.work {
@@ -46,7 +53,12 @@ impl Job {
             ));
         }
         if let Some(command) = &self.args.before {
-            output::print_error(format!("  each host, first in its turn: {command}"));
+            let place = if self.has_pods() {
+                "here, before each pod"
+            } else {
+                "each host, first in its turn"
+            };
+            output::print_error(format!("  {place}: {command}"));
         }
     }
 }
@@ -57,8 +69,15 @@ pub fn describe(task: &MachineTask) -> String {
         Some(snapshot) => format!("snapshot {}", snapshot.id),
         None => "its own data".to_owned(),
     };
+    let is_pod = task.identity.is_some();
     let what = match &task.action {
-        _ if task.is_check => "check the machine".to_owned(),
+        _ if task.is_check => format!("check the {}", if is_pod { "pod" } else { "machine" }),
+        Action::KeepOff if is_pod => "stop all pods, until a later task starts them".to_owned(),
+        Action::Retire if is_pod => "move the data aside".to_owned(),
+        Action::Start if is_pod => "return to the former replicas, and start the pod".to_owned(),
+        Action::Restart if is_pod => "delete the pod, and wait for the new one".to_owned(),
+        Action::Empty if is_pod => "stop the other pods for now, and start without data".to_owned(),
+        Action::ScaleDown { .. } => "scale the pod away, and move its data aside".to_owned(),
         Action::KeepOff => "stop the member, and keep it off".to_owned(),
         Action::Retire => "keep the member off, and move its data aside".to_owned(),
         Action::Start => "enable and start the member".to_owned(),

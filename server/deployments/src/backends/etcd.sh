@@ -11,9 +11,13 @@ check_log_space() {
   has_stage saved || require_space "${LOG_DIR:-$DATA_DIR}" 131072
 }
 
+list_restore_tools() {
+  echo "${PROGRAM}utl" "${PROGRAM}ctl" etcdutl etcdctl
+}
+
 # The tool was etcdctl until 3.5, and writes the format of its own version.
 find_restore_tool() {
-  for RESTORE_TOOL in "${PROGRAM}utl" "${PROGRAM}ctl" etcdutl etcdctl; do
+  for RESTORE_TOOL in $(list_restore_tools); do
     if as_owner "$RESTORE_TOOL" version 2>/dev/null | grep -qF "tl version: $SERIES" &&
       as_owner "$RESTORE_TOOL" snapshot restore --help 2>&1 | grep -q -e "$RESTORE_OPTION"; then
       return

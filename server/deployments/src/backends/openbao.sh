@@ -40,18 +40,21 @@ wait_until() {
   fail "Timeout: $*. Read the log of the service, and run this step again."
 }
 
+# An interrupted run has left temporary keys that nobody knows.
+clear_interrupted_load() {
+  if ! has_stage restored && ! status_has '"initialized": false'; then
+    move_aside
+    stop_member
+    transfer_data "$DATA_DIR" "$(as_owner mktemp -d "$JOB_DIR/interrupted.XXXXXX")" mv
+    start_member
+  fi
+}
+
 # Only a Shamir seal needs force: its temporary keys differ from those of the snapshot. With another seal,
 # force would turn a wrong key from an error into a node that stays sealed.
 load_snapshot() {
   if ! has_stage restored; then
-    # An interrupted run has left temporary keys that nobody knows.
-    if ! status_has '"initialized": false'; then
-      move_aside
-      stop_member
-      transfer_data "$DATA_DIR" "$(as_owner mktemp -d "$JOB_DIR/interrupted.XXXXXX")" mv
-      start_member
-      wait_until status_has '"initialized": false'
-    fi
+    wait_until status_has '"initialized": false'
     if [ "$HAS_SHAMIR_SEAL" = true ]; then
       keys=$(as_owner "$PROGRAM" operator init -key-shares=1 -key-threshold=1)
       echo "$keys" | sed -n 's/^Unseal Key 1: //p' | tr -d '\n' | as_owner "$PROGRAM" write sys/unseal key=- >/dev/null

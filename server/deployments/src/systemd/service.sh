@@ -6,14 +6,6 @@ unit_property() {
   systemctl show --value -p "$1" "$UNIT"
 }
 
-is_this_machine() {
-  case $(uname -n) in "$MACHINE" | "$HOST" | "${HOST%%.*}") return ;; esac
-  for address in $(getent ahosts "$HOST" | cut -d' ' -f1); do
-    case " $(hostname -I) 127.0.0.1 ::1 " in *" $address "*) return ;; esac
-  done
-  return 1
-}
-
 check_service() {
   is_this_machine || fail "This script is for $HOST, and this machine is $(uname -n)."
   require_tools systemctl flock

@@ -21,6 +21,8 @@ pub struct Block<'a> {
     pub suggested_rules: Vec<String>,
     /// The `api_address_pattern` that leads to the pods of a StatefulSet.
     pub found_pattern: Option<String>,
+    /// For `join_allowed`: the pods behind the headless Service of the members.
+    pub pod_rule: Option<String>,
     /// The table `[clusters.hosts]` of a recognized deployment, or nothing.
     pub hosts: String,
 }
@@ -43,8 +45,11 @@ impl Block<'_> {
             text += &line(key);
         }
         text += &list("tags", &options.tags);
-        text += &list("join_allowed", &options.join_allowed);
-        if !self.suggested_rules.is_empty() {
+        text += &list(
+            "join_allowed",
+            &[options.join_allowed.as_slice(), self.pod_rule.as_slice()].concat(),
+        );
+        if self.pod_rule.is_none() {
             text += &list("#join_allowed", &self.suggested_rules);
         }
         if options.read_only {
@@ -200,6 +205,7 @@ mod tests {
             seeds: vec!["https://a:1".to_owned()],
             suggested_rules: Vec::new(),
             found_pattern: None,
+            pod_rule: None,
             hosts: String::new(),
         }
     }

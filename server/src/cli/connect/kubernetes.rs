@@ -81,6 +81,11 @@ pub async fn complete(
                 .all(|(voter, seed)| voter.api_address.as_ref() == Some(seed));
             seeds.sort();
             block.seeds = seeds;
+            block.pod_rule = first
+                .host
+                .split_once('.')
+                .filter(|_| !block.hosts.is_empty() && block.options.lacks_join_rules())
+                .map(|(_, service)| pattern.replace("{host}", &format!("*.{service}")));
             block.found_pattern = Some(pattern);
             return !is_tested;
         }

@@ -41,7 +41,7 @@ impl ConnectArgs {
                     .hint("Quorate needs integrated storage (Raft). To try Quorate without a cluster, run quorate demo.")
             }
             Some(NodeObstacle::Sealed { has_keys, migrates }) => {
-                let node = CommandEndpoint {
+                let node = CommandEndpoint { stateful_set: None,
                     address: &address,
                     ca_file: self.ca_file.as_deref(),
                     tls_server_name: self.tls_server_name.as_deref(),

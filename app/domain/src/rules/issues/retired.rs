@@ -3,7 +3,7 @@
 use quorate_deployments::{Target, script};
 use quorate_model::{
     Issue, IssueCode, MachineAction, MachineTask, Member, MemberId, NextStep, Note, PeerAddress,
-    Severity, TaskMember,
+    PodIdentity, Severity, TaskMember,
 };
 
 use super::issue_key;
@@ -18,6 +18,29 @@ pub(super) fn keep_off(status: &ClusterStatus<'_>, node: &Member, advice: String
 }
 
 fn with_script(status: &ClusterStatus<'_>, node: TaskMember, advice: String) -> NextStep {
+    if status
+        .registration
+        .hosts
+        .deployment
+        .stateful_set()
+        .is_some()
+    {
+        let identity = PodIdentity {
+            cluster_id: status.memory.lineage.cluster_id.clone(),
+            member_ids: Vec::new(),
+        };
+        let task = MachineTask::new(
+            &format!("retired-{}", node.name),
+            node,
+            MachineAction::Retire,
+        );
+        let task = tasks::placed(task, identity, status.registration);
+        let script = script(&task, &Target::of(status.registration));
+        return NextStep::command(
+            text::pods::empty_pod(&advice, &task.member.host),
+            script.paste(),
+        );
+    }
     let task = MachineTask::new("", node, MachineAction::KeepOff);
     let script = script(&task, &Target::of(status.registration));
     if script.has_placeholder() {
@@ -35,7 +58,7 @@ pub(super) fn keep_removed_off(
     advice: String,
 ) -> NextStep {
     let host = PeerAddress::host_of(address);
-    let is_systemd = tasks::is_systemd(status.registration);
+    let is_built_in = tasks::is_built_in(status.registration);
     match status
         .memory
         .lineage
@@ -44,16 +67,16 @@ pub(super) fn keep_removed_off(
         .find(|node| node.id == *id)
     {
         // The unit there is that of a present member.
-        _ if is_systemd
-            && status
-                .members
-                .iter()
-                .any(|member| tasks::member_of(member.member).host == host) =>
+        _ if is_built_in
+            && status.members.iter().any(|member| {
+                tasks::member_of(member.member).host == host
+                    || member.member.api_address.as_deref() == Some(address)
+            }) =>
         {
             NextStep::manual(advice)
         }
         Some(node) => keep_off(status, node, advice),
-        None if is_systemd => {
+        None if is_built_in => {
             let node = TaskMember {
                 name: id.to_string(),
                 host: host.to_owned(),

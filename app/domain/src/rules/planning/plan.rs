@@ -24,6 +24,7 @@ mod evidence;
 mod executor;
 mod machines;
 mod membership;
+mod pods;
 mod progress;
 pub mod recovery;
 mod reshape;
@@ -95,6 +96,7 @@ pub fn plan(goal: &Goal, subject: &Subject<'_>) -> Result<Plan, Vec<Check>> {
                 return Err(state);
             }
             let mut draft = Draft::new(view, subject.registration);
+            let goal = &machines::complete(goal, view, &subject.registration.hosts.deployment)?;
             match goal {
                 Goal::Restart { version, expect } => draft.restart(version.as_deref(), *expect)?,
                 Goal::Defragment => draft.defragment()?,

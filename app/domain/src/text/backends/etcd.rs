@@ -112,7 +112,7 @@ impl super::BackendTexts for Etcd {
             Deployment::Custom(_) => {
                 NextStep::command(start_member(&peers, &new.address), etcd_options(&task))
             }
-            Deployment::Systemd { .. } => {
+            Deployment::Systemd { .. } | Deployment::Kubeadm | Deployment::StatefulSet(_) => {
                 let script = script(&task, &Target::of(registration));
                 let text = format!(
                     "Run this on {}. It moves old data aside, writes the member's settings, and starts etcd. {}",

@@ -64,15 +64,23 @@ impl super::BackendTexts for Openbao {
     }
 
     fn unseal_command(&self, node: CommandEndpoint<'_>, migrates: bool) -> Option<String> {
+        let pod = node.stateful_set.and_then(|set| {
+            Some((
+                Deployment::StatefulSet(set.clone()),
+                set.pod_of(node.address)?,
+            ))
+        });
+        // Without a deployment, the command works from any machine.
+        let (deployment, host) = pod.unwrap_or_default();
         let member = TaskMember {
+            host,
             api_address: Some(node.address.to_owned()),
             ..TaskMember::default()
         };
         let task = MachineTask::new("", member, MachineAction::Unseal { migrates });
-        // Without a deployment, the command works from any machine.
         let target = Target {
             kind: self.kind,
-            deployment: &Deployment::default(),
+            deployment: &deployment,
             installations: &[],
             is_inspected: false,
             ca_file: node.ca_file,

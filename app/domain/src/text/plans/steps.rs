@@ -2,12 +2,12 @@
 
 use quorate_model::{ClusterView, Deployment, Learners, PlanStep, Registration, Task};
 
-use crate::text::{CommandEndpoint, JOINS_BY_ITSELF, alternatives, duration, of_backend};
+use crate::text::{CommandEndpoint, JOINS_BY_ITSELF, alternatives, duration, of_backend, pods};
 
 pub(crate) const CONFIRM_CHECK: &str =
     "This changes nothing. Confirm once it prints \"The check has passed.\"";
 pub(crate) const CONFIRM_SCRIPT: &str = "Confirm once the script has succeeded.";
-const EMPTIES: &str = "The script moves old data aside, and enables the service.";
+const EMPTIES: &str = "The script moves old data aside. The member then also starts at boot.";
 const EMPTY: &str = "Its data directory must be empty: move old data aside first.";
 
 /// The title and the detail. `name` is the label of the step's member.
@@ -31,7 +31,7 @@ pub(crate) fn step_text(
         Task::StartNode { address } => (
             format!("Start an empty node on {host}"),
             match deployment {
-                Deployment::Systemd { .. } => format!("{EMPTIES} {CONFIRM_SCRIPT}"),
+                Deployment::Systemd { .. } | Deployment::Kubeadm | Deployment::StatefulSet(_) => format!("{EMPTIES} {CONFIRM_SCRIPT}"),
                 Deployment::Custom(_) => format!("{EMPTY} Continues by itself when {address} accepts connections."),
             },
         ),
@@ -78,6 +78,7 @@ pub(crate) fn step_text(
         ),
         Task::Restart => {
             let text = match version {
+                _ if deployment.stateful_set().is_some() => pods::restart_step(name, version),
                 Some(version) => format!("Install {version} on {host}, and restart {name}"),
                 None => format!("Restart {name} on {host}"),
             };
@@ -108,7 +109,9 @@ pub(crate) fn step_text(
 fn start_detail(deployment: &Deployment) -> String {
     let until = "Continues by itself when the member responds.";
     match deployment {
-        Deployment::Systemd { .. } => format!("{EMPTIES} {until}"),
+        Deployment::Systemd { .. } | Deployment::Kubeadm | Deployment::StatefulSet(_) => {
+            format!("{EMPTIES} {until}")
+        }
         Deployment::Custom(templates) if templates.join.is_some() => format!("{EMPTY} {until}"),
         Deployment::Custom(_) => format!(
             "{EMPTY} Keep the other options of the members, such as their certificates, and their other addresses in --listen-client-urls. {until}"
@@ -128,7 +131,7 @@ fn join_detail(address: &str, view: &ClusterView, registration: &Registration) -
 
 fn stop_detail(deployment: &Deployment) -> String {
     match deployment {
-        Deployment::Systemd { .. } => format!(
+        Deployment::Systemd { .. } | Deployment::Kubeadm | Deployment::StatefulSet(_) => format!(
             "It then stays off, also after a reboot. {CONFIRM_SCRIPT} If the machine is gone for good, confirm without it."
         ),
         Deployment::Custom(_) => {

@@ -1,9 +1,9 @@
 //! The text of each step of a recovery, the commands for the user's own machine, and the notes.
 
-use quorate_deployments::{SnapshotUse, fetch_snapshot};
+use quorate_deployments::{SnapshotUse, Target, fetch_snapshot};
 use quorate_model::{
-    ClusterView, Deployment, MachineAction, MachineTask, Member, PeerAddress, Recovery,
-    RecoveryMethod, RecoveryStep as Step, Registration, RestorableSnapshot, Role, SnapshotOrigin,
+    ClusterView, MachineAction, MachineTask, Member, PeerAddress, Recovery, RecoveryMethod,
+    RecoveryStep as Step, Registration, RestorableSnapshot, Role, SnapshotOrigin,
 };
 
 use crate::text::{CONFIRM_CHECK, CONFIRM_SCRIPT, listed, of_backend, quoted};
@@ -39,11 +39,8 @@ impl RecoveryFacts<'_> {
         self.snapshot.is_some() && self.view.kind.recovery_procedure().restores_by_api()
     }
 
-    const fn is_systemd(&self) -> bool {
-        matches!(
-            self.registration.hosts.deployment,
-            Deployment::Systemd { .. }
-        )
+    const fn is_built_in(&self) -> bool {
+        self.registration.hosts.deployment.is_built_in()
     }
 
     fn snapshot_id(&self) -> String {
@@ -77,7 +74,7 @@ pub(crate) fn machine_step(
         _ => manual_step(step, task, facts),
     };
     let end = match step {
-        Step::Stop | Step::Empty if facts.is_systemd() => CONFIRM_SCRIPT,
+        Step::Stop | Step::Empty if facts.is_built_in() => CONFIRM_SCRIPT,
         Step::Stop => "Continues by itself when it accepts no connections.",
         Step::Rewrite | Step::Start => "Continues by itself when it runs.",
         Step::Empty => "Continues by itself when it runs without data.",
@@ -143,7 +140,7 @@ fn retire_step(task: &MachineTask, role: Role, facts: &RecoveryFacts<'_>) -> (St
         Role::Learner => "With its data, it would serve old values.",
         _ => "With their data, former voters would form a second cluster.",
     };
-    let until = if facts.is_systemd() {
+    let until = if facts.is_built_in() {
         ". The service then stays off until a plan adds it again"
     } else if facts.is_loaded() {
         ", and keep the service from starting until the rebuilt node has restarted. After this plan, restart any node that has joined earlier"
@@ -174,7 +171,7 @@ fn rewrite_step(task: &MachineTask, facts: &RecoveryFacts<'_>) -> (String, Strin
             );
             if peers.len() > 1 {
                 detail.push_str(" Take the scripts of all machines from this plan, because another plan has another token.");
-                if !facts.is_systemd() {
+                if !facts.is_built_in() {
                     detail.push_str(" The start may not return until a majority runs: go on with the next machine meanwhile.");
                 }
             }
@@ -211,7 +208,12 @@ pub(crate) fn fetch_step(receivers: &[MachineTask], facts: &RecoveryFacts<'_>) -
         [] => "Fetch the snapshot".to_owned(),
         hosts => format!("Fetch the snapshot, and copy it to {}", listed(hosts)),
     };
-    with_snapshot(text, "", SnapshotUse::Send(receivers), facts)
+    with_snapshot(
+        text,
+        "",
+        SnapshotUse::Send(receivers, Target::of(facts.registration)),
+        facts,
+    )
 }
 
 /// A step whose command fetches the snapshot, uses it, and removes it.
@@ -292,7 +294,7 @@ pub(crate) fn recovery_step(
 }
 
 fn own_step(step: Step, member: Option<&Member>) -> (String, String) {
-    let name = member.map_or("", |member| &member.name);
+    let name = member.map_or("", Member::label);
     let (text, detail) = match step {
         Step::Save => (
             format!("Save a snapshot of {name}"),

@@ -82,8 +82,8 @@ pub(crate) fn offer_script(task: &MachineTask, script: &Script) -> NextStep {
         _ => format!("give {name} its data back"),
     };
     let text = format!(
-        "To {purpose}, run this on {}. {}",
-        task.member.host,
+        "To {purpose}, run this {}. {}",
+        task.place(),
         script.hint().trim()
     );
     NextStep::command(text.trim(), script.paste())

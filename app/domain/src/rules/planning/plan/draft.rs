@@ -85,20 +85,27 @@ impl<'a> Draft<'a> {
             Some(id) => id.label(&who.name, &who.address),
             None => who.name.as_str(),
         };
-        (step.text, step.detail) =
-            text::step_text(&step, label, &self.view, self.registration, version);
+        let set = self.registration.hosts.deployment.stateful_set();
+        let pod = set.and_then(|set| set.pod_of(&who.address));
+        (step.text, step.detail) = text::step_text(
+            &step,
+            pod.as_deref().unwrap_or(label),
+            &self.view,
+            self.registration,
+            version,
+        );
         self.steps.push(step);
     }
 
     /// Gives the last step its work on a machine.
     pub(super) fn assign(&mut self, task: MachineTask) {
         if let Some(step) = self.steps.last_mut() {
-            step.needs_confirmation |= tasks::is_systemd(self.registration)
+            step.needs_confirmation |= tasks::is_built_in(self.registration)
                 && matches!(
                     step.task,
                     Task::Check | Task::StartNode { .. } | Task::StopNode
                 );
-            tasks::assign(step, task, self.registration);
+            tasks::assign(step, task, self.origin, self.registration);
         }
     }
 

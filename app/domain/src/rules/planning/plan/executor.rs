@@ -12,7 +12,7 @@ use quorate_model::{
 use super::{
     evidence::{StepChange, StepEvidence},
     has_other_members,
-    tasks::is_systemd,
+    tasks::is_built_in,
 };
 use crate::{
     rules::{
@@ -102,7 +102,7 @@ pub fn next(plan: &Plan, evidence: &StepEvidence<'_>, now: Timestamp) -> Next {
 pub fn contradiction(plan: &Plan, evidence: &StepEvidence<'_>) -> Option<String> {
     match &plan.current()?.1.task {
         // The next step would fail, and a voter may have left already.
-        Task::StartNode { address } if is_systemd(evidence.registration) => {
+        Task::StartNode { address } if is_built_in(evidence.registration) => {
             (!evidence.is_listening).then(|| text::not_listening(address))
         }
         _ => super::recovery::contradiction(plan, evidence),
@@ -434,7 +434,7 @@ impl Executor<'_> {
         }
         let may_join = self.view.kind.membership_rules().join.may_need_unseal();
         // Under systemd, the script stops and empties whatever runs there.
-        if !self.evidence.is_listening || is_systemd(self.evidence.registration) {
+        if !self.evidence.is_listening || is_built_in(self.evidence.registration) {
             let checks = check_change(self.view, &self.addition(address));
             let obstacle = self
                 .obstacle(&checks, &self.view.quorum)
@@ -497,21 +497,21 @@ impl Executor<'_> {
         let (at, start) = self.plan.steps.iter().enumerate().find(|(_, step)| {
             matches!(step.task, Task::StartNode { .. }) && step.brings_in_member_of(self.step)
         })?;
-        let is_systemd = is_systemd(self.evidence.registration);
+        let is_built_in = is_built_in(self.evidence.registration);
         match self.evidence.change {
             // A confirmation has ended the start, without the time to join by itself.
             None => {
                 let since = self.step.started_at.unwrap_or(self.now);
-                let is_early = is_systemd && self.now.since(since) < JOINS_WITHIN_MS;
+                let is_early = is_built_in && self.now.since(since) < JOINS_WITHIN_MS;
                 is_early.then_some(Next::Wait(WaitReason::Progress(None)))
             }
             Some(change) if !change.has_found_data => None,
             // The data may be the leader's already.
-            Some(_) if is_systemd && !self.has_held(JOINS_WITHIN_MS) => {
+            Some(_) if is_built_in && !self.has_held(JOINS_WITHIN_MS) => {
                 Some(Next::Wait(WaitReason::Settling))
             }
             // The script empties a node once for each plan, so another run cannot help.
-            Some(_) if is_systemd && (start.claimed || start.attempt > 0) => None,
+            Some(_) if is_built_in && (start.claimed || start.attempt > 0) => None,
             Some(_) => (self.step.attempt < MAX_ATTEMPTS).then_some(Next::Reopen(at)),
         }
     }

@@ -4,15 +4,30 @@ use std::net::Ipv6Addr;
 
 use quorate_deployments::Reported;
 use quorate_model::{
-    ClusterView, MachineAction, MachineTask, Member, MemberIds, MemberState, MemberView,
-    PeerAddress, Task,
+    ClusterView, Deployment, Goal, MachineAction, MachineTask, Member, MemberIds, MemberState,
+    MemberView, PeerAddress, Task,
 };
 
 use super::{
-    draft::{Draft, Who},
-    tasks,
+    draft::{Draft, Planned, Who},
+    pods, tasks,
 };
 use crate::{rules::planning::change::is_new_node_at, text};
+
+/// `goal` with the new and the leaving members that its deployment implies.
+pub(super) fn complete(goal: &Goal, view: &ClusterView, deployment: &Deployment) -> Planned<Goal> {
+    match (deployment, goal) {
+        (Deployment::StatefulSet(set), _) => pods::complete(goal, view, set),
+        // Only kubeadm itself can set up another machine.
+        (Deployment::Kubeadm, Goal::Replace { member, with }) if with.is_empty() => {
+            Ok(Goal::Replace {
+                member: member.clone(),
+                with: vec![member.clone()],
+            })
+        }
+        _ => Ok(goal.clone()),
+    }
+}
 
 impl<'a> Draft<'a> {
     /// Whether a node at `address` can only run in place of `member`. A unit runs one member on a machine.
@@ -21,7 +36,7 @@ impl<'a> Draft<'a> {
         let is_on_host =
             |own| PeerAddress::host_of(own).eq_ignore_ascii_case(PeerAddress::host_of(address));
         let has_one_unit =
-            tasks::is_systemd(self.registration) && !PeerAddress::of(address).is_local();
+            tasks::is_built_in(self.registration) && !PeerAddress::of(address).is_local();
         is_new_node_at(self.origin, member, address)
             || own().any(|own| own == address)
             || has_one_unit && own().any(is_on_host)
@@ -76,7 +91,7 @@ impl<'a> Draft<'a> {
         let mut remaining = self.view.members.iter();
         let is_reused = remaining.any(|member| self.needs_place_of(removed, &member.address));
         let starts_at_boot =
-            tasks::is_systemd(self.registration) && removed.state != MemberState::NotStarted;
+            tasks::is_built_in(self.registration) && removed.state != MemberState::NotStarted;
         if is_reused || self.view.group.is_some() || !(removed.answering || starts_at_boot) {
             return;
         }
@@ -92,10 +107,28 @@ impl<'a> Draft<'a> {
 
     /// Puts a check of each new member's machine before all other steps. Templates have nothing to check.
     pub(super) fn check_machines_first(&mut self) {
-        if !tasks::is_systemd(self.registration) {
+        if !tasks::is_built_in(self.registration) {
             return;
         }
         let later = std::mem::take(&mut self.steps);
+        // The first scaling checks the replicas.
+        let scaling = later
+            .iter()
+            .filter_map(|step| step.machine_task.as_ref())
+            .find(|task| matches!(task.action, MachineAction::ScaleDown { .. }));
+        if let Some(task) = scaling {
+            let pod = task.member.host.clone();
+            self.push(
+                Task::Check,
+                &Who {
+                    name: pod.clone(),
+                    id: None,
+                    address: pod,
+                },
+                None,
+            );
+            self.assign(task.as_check());
+        }
         for step in &later {
             if let Task::StartNode { address } | Task::StartMember { address } = &step.task
                 && let Some(join) = &step.machine_task

@@ -88,8 +88,9 @@ impl Draft<'_> {
         while let Some(old) = later.pop() {
             self.remove(&old.id)?;
         }
-        for member in leaving {
-            self.keep_off(member);
+        match self.registration.hosts.deployment.stateful_set() {
+            Some(set) => self.scale_down(set, &leaving),
+            None => leaving.iter().for_each(|member| self.keep_off(member)),
         }
         self.check_machines_first();
         self.warn_of_result();
@@ -179,7 +180,7 @@ impl Draft<'_> {
         let old = self.predecessor(address);
         if let (Some(old), Some(start)) = (old, self.steps.get_mut(first))
             && matches!(start.task, Task::StartNode { .. })
-            && !tasks::is_systemd(self.registration)
+            && !tasks::is_built_in(self.registration)
             && (old.answering || view.kind.membership_rules().join.skips_learner())
         {
             start.needs_confirmation = true;
@@ -255,7 +256,7 @@ impl Draft<'_> {
         }
         self.accept(super::executor::check_change(&self.view, &action), &quorum)?;
         let mut members = self.view.members.iter();
-        if tasks::is_systemd(self.registration)
+        if tasks::is_built_in(self.registration)
             && let Some(other) = members.find(|member| self.needs_place_of(member, &address))
         {
             return Err(invalid(text::machine_is_taken(&address, other.label())));
@@ -364,7 +365,7 @@ impl<'a> Draft<'a> {
     }
 }
 
-fn one_member<'a>(view: &'a ClusterView, name: &str) -> Planned<&'a MemberView> {
+pub(super) fn one_member<'a>(view: &'a ClusterView, name: &str) -> Planned<&'a MemberView> {
     match view.members_matching(name).as_slice() {
         [member] => Ok(member),
         others => Err(invalid(text::not_one_member(name, others.len()))),

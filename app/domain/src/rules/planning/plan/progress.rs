@@ -40,7 +40,7 @@ pub fn advance(plan: &mut Plan, next: &Next, evidence: &StepEvidence<'_>, now: T
                     | WaitReason::Credential
             );
             if matches!(step.task, Task::StartNode { .. })
-                && !tasks::is_systemd(evidence.registration)
+                && !tasks::is_built_in(evidence.registration)
             {
                 if *reason == WaitReason::OldData && !step.needs_confirmation {
                     step.detail = text::may_be_former_voter();

@@ -136,6 +136,9 @@ impl Draft<'_> {
 
     fn in_order(&self) -> Vec<MemberView> {
         let mut members = self.view.members.clone();
+        if let Some(set) = self.registration.hosts.deployment.stateful_set() {
+            members.sort_by_key(|member| set.number_of(&member.address));
+        }
         members.sort_by_key(|member| {
             let is_healthy = member.takes_part() && member.state == MemberState::InStep;
             (

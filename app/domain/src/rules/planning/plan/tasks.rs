@@ -2,19 +2,60 @@
 
 use quorate_deployments::{Target, script};
 use quorate_model::{
-    ClusterView, Deployment, MachineAction, MachineTask, Member, MemberView, PeerAddress, PlanStep,
-    PlanStepKind, Registration, TaskMember, Unseal, WaitReason,
+    ClusterView, MachineAction, MachineTask, Member, MemberView, PeerAddress, PlanStep,
+    PlanStepKind, PodIdentity, Registration, TaskMember, Unseal, WaitReason,
 };
 
 use crate::text;
 
-/// There a task also masks, enables or empties a service, which no poll shows.
-pub(crate) const fn is_systemd(registration: &Registration) -> bool {
-    matches!(registration.hosts.deployment, Deployment::Systemd { .. })
+pub(crate) const fn is_built_in(registration: &Registration) -> bool {
+    registration.hosts.deployment.is_built_in()
+}
+
+/// In a StatefulSet, the member of a task is its pod.
+pub(crate) fn placed(
+    mut task: MachineTask,
+    identity: PodIdentity,
+    registration: &Registration,
+) -> MachineTask {
+    let set = registration.hosts.deployment.stateful_set();
+    if let Some(pod) = set.and_then(|set| set.pod_of(&task.member.host)) {
+        (task.member.name, task.member.host) = (pod.clone(), pod);
+        task.identity = Some(identity);
+    }
+    task
+}
+
+pub(super) fn identity_of(view: &ClusterView) -> PodIdentity {
+    let are_random = view
+        .members
+        .iter()
+        .all(|member| member.id.is_generated(&member.name));
+    let mut member_ids: Vec<_> = view
+        .members
+        .iter()
+        .filter(|_| are_random)
+        .map(|member| member.id.to_string())
+        .collect();
+    member_ids.sort();
+    PodIdentity {
+        cluster_id: view.cluster_id.clone(),
+        member_ids,
+    }
 }
 
 /// Gives a new step its task and its command, and adds the script's hint to its detail.
-pub(super) fn assign(step: &mut PlanStep, task: MachineTask, registration: &Registration) {
+pub(super) fn assign(
+    step: &mut PlanStep,
+    task: MachineTask,
+    view: &ClusterView,
+    registration: &Registration,
+) {
+    let task = placed(task, identity_of(view), registration);
+    let set = registration.hosts.deployment.stateful_set();
+    if let Some(words) = set.and_then(|set| text::pods::step(&task, set)) {
+        (step.text, step.detail) = words;
+    }
     // Without a job, a script only checks. The hint is about the one that will run.
     let due = MachineTask {
         job: "plan".to_owned(),
@@ -80,7 +121,11 @@ pub(super) fn refresh(
     }
     let due = match reason {
         WaitReason::Person => step.machine_task.clone(),
-        WaitReason::Unseal { address } => Some(unseal(step, job, address, view)),
+        WaitReason::Unseal { address } => Some(placed(
+            unseal(step, job, address, view),
+            identity_of(view),
+            registration,
+        )),
         _ => None,
     };
     step.command = due.as_ref().map(|task| paste(task, registration));
@@ -92,7 +137,7 @@ pub(super) fn refresh_recovery(step: &mut PlanStep, registration: &Registration)
     if let Some(task) = step
         .machine_task
         .as_ref()
-        .filter(|_| is_systemd(registration))
+        .filter(|_| is_built_in(registration))
     {
         step.command = Some(paste(task, registration));
     }

@@ -1,21 +1,21 @@
 //! How to go on or back after a plan has stopped. Nothing is rolled back, so the way on is a new plan
 //! for what remains.
 
-use quorate_deployments::remove_snapshots;
+use quorate_deployments::{Target, remove_snapshots};
 use quorate_model::{
     Action, ChangeState, Check, ClusterView, Goal, MachineTask, Member, MemberIds, MemberState,
     MemberView, NextStep, NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode,
-    RecoveryStep, SourceKind, Task,
+    RecoveryStep, Registration, SourceKind, Task,
 };
 
 use super::{StepEvidence, Subject, comparison::Comparison, has_other_members};
 use crate::text;
 
-/// Under systemd, each command of a plan does the whole job.
+/// With a built-in deployment, each command of a plan does the whole job.
 pub(super) fn way_out(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     let mut steps = next_steps(plan, evidence);
     for step in &mut steps {
-        if super::tasks::is_systemd(evidence.registration)
+        if super::tasks::is_built_in(evidence.registration)
             && !matches!(step.plan, None | Some(Goal::Defragment))
         {
             step.command = step.command.as_deref().map(text::command::with_run);
@@ -51,16 +51,28 @@ fn next_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
             && super::recovery::has_leader(view)
             && (!plan.has_begun_to_rewrite() || !back.is_empty());
         let retired: Vec<&str> = retired.iter().map(|member| member.name.as_str()).collect();
-        let must_stay_off = plan.has_begun_to_rewrite() && !retired.is_empty();
+        // The retired pods of a StatefulSet are empty by then.
+        let must_stay_off = evidence
+            .registration
+            .hosts
+            .deployment
+            .stateful_set()
+            .is_none()
+            && plan.has_begun_to_rewrite()
+            && !retired.is_empty();
         let warning = must_stay_off.then(|| text::keep_retired_off(&retired));
         let kept_off = super::recovery::undo::left_stopped(plan)
-            .filter(|_| !has_healed && super::tasks::is_systemd(evidence.registration));
+            .filter(|_| !has_healed && super::tasks::is_built_in(evidence.registration));
         return warning
             .into_iter()
             .chain(kept_off)
             .chain((!has_healed).then_some(again))
             .chain(super::recovery::undo::offers(plan, evidence))
-            .chain(remove_copies(plan, at))
+            .chain(super::recovery::undo::scale_back(
+                plan,
+                evidence.registration,
+            ))
+            .chain(remove_copies(plan, at, evidence.registration))
             .collect();
     }
     if matches!(plan.goal, Goal::Restart { .. } | Goal::Defragment) {
@@ -106,7 +118,7 @@ fn next_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
 }
 
 /// For the copies of the snapshot that no task has used, and thereby removed, before the step `at`.
-fn remove_copies(plan: &Plan, at: usize) -> Option<NextStep> {
+fn remove_copies(plan: &Plan, at: usize, registration: &Registration) -> Option<NextStep> {
     let fetches = |step: &PlanStep| {
         matches!(
             step.task,
@@ -126,7 +138,14 @@ fn remove_copies(plan: &Plan, at: usize) -> Option<NextStep> {
         .filter_map(|step| step.machine_task.as_ref())
         .filter(|task| task.action.snapshot().is_some())
         .collect();
-    let command = remove_snapshots(&unused.first()?.job);
+    let first = unused.first()?;
+    let command = remove_snapshots(first, &Target::of(registration));
+    if first.identity.is_some() {
+        return Some(NextStep::command(
+            text::pods::remove_copy(&first.member.host),
+            command,
+        ));
+    }
     let mut hosts: Vec<&str> = unused
         .iter()
         .map(|task| task.member.host.as_str())
@@ -224,6 +243,15 @@ fn back_to_full_size(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> 
         .filter_map(|member| reusable(member, plan, evidence));
     let mut with: Vec<String> = learners.chain(machines).collect();
     with.resize(missing, text::SOME_ADDRESS.to_owned());
+    if evidence
+        .registration
+        .hosts
+        .deployment
+        .stateful_set()
+        .is_some()
+    {
+        with.clear();
+    }
     let goal = Goal::resize(u32::try_from(were).unwrap_or(u32::MAX), with);
     let mut groups: Vec<Option<&str>> = plan
         .steps

@@ -96,6 +96,8 @@ impl Executor<'_> {
             Step::Reach => by_person(self.evidence.is_listening),
             Step::Upload => by_person(self.evidence.has_upload),
             Step::Stop => by_person(state == NodeState::Stopped),
+            // The member has run before, too.
+            Step::Rewrite if self.step.needs_confirmation => by_person(nodes.compare() == Ok(())),
             // A proxy accepts connections also for a member that is stopped.
             Step::Rewrite | Step::Start => {
                 by_person(state == NodeState::Empty || state.has_data(self.view.kind))

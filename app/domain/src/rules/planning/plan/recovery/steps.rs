@@ -186,6 +186,14 @@ impl Choice<'_> {
             .map(|survivor| survivor.member.clone())
             .collect();
         let voters = all().filter(|survivor| survivor.member.role == Role::Voter);
+        let set = self
+            .situation
+            .state
+            .registration
+            .hosts
+            .deployment
+            .stateful_set();
+        let pod_number = |member: &Member| set?.number_of(member.api_address.as_ref()?);
         let members: Vec<Member> = match (self.source, self.method) {
             (ChosenSource::Member(survivor), _) => vec![Member {
                 address: self.address_of(&survivor.member)?,
@@ -216,6 +224,7 @@ impl Choice<'_> {
             _ => {
                 let best = all().min_by_key(|survivor| {
                     (
+                        pod_number(&survivor.member),
                         !survivor.is_responding && !survivor.is_sealed,
                         survivor.member.role,
                     )
@@ -227,6 +236,12 @@ impl Choice<'_> {
                 best.map(unknown).into_iter().collect()
             }
         };
+        if let Some(set) = set
+            && self.method == RecoveryMethod::Rebuild
+            && members.iter().any(|member| pod_number(member) != Some(0))
+        {
+            return Err(invalid(text::pods::rebuilds_in_first_pod(set)));
+        }
         // Only the leader takes part in a restore. A load balancer may hide the others.
         let is_needed = |member: &&Member| {
             self.method != RecoveryMethod::Restore || self.situation.view.is_led_by(&member.id)
@@ -401,6 +416,16 @@ struct Steps<'a> {
 }
 
 impl Steps<'_> {
+    /// A pod is rewritten while it runs, because it may not return after a stop.
+    const fn has_pods(&self) -> bool {
+        self.facts
+            .registration
+            .hosts
+            .deployment
+            .stateful_set()
+            .is_some()
+    }
+
     fn push(&mut self, step: Step, member: Option<&Member>, group: Option<&String>) {
         let facts = self.facts;
         let task = Task::Recover {
@@ -408,8 +433,9 @@ impl Steps<'_> {
             address: member.and_then(|member| member.api_address.clone()),
         };
         // A stopped process does not prove that it stays off, nor a running one that it starts at boot.
-        let is_unseen =
-            tasks::is_systemd(facts.registration) && matches!(step, Step::Stop | Step::Empty);
+        let is_unseen = tasks::is_built_in(facts.registration)
+            && matches!(step, Step::Stop | Step::Empty)
+            || self.has_pods() && step == Step::Rewrite;
         let mut planned = PlanStep {
             host: member.map(|member| tasks::member_of(member).host),
             group: group.or(facts.view.group.as_ref()).cloned(),
@@ -431,7 +457,7 @@ impl Steps<'_> {
         let Some(words) = words else { return };
         (planned.text, planned.detail, planned.command) = (words.text, words.detail, words.command);
         if let Some(task) = machine_task {
-            tasks::assign(&mut planned, task, facts.registration);
+            tasks::assign(&mut planned, task, facts.view, facts.registration);
         }
         self.list.push(planned);
     }
@@ -478,7 +504,9 @@ impl Steps<'_> {
                 self.for_each(step, members);
             }
         } else {
-            self.for_each(Step::Stop, members);
+            if !self.has_pods() {
+                self.for_each(Step::Stop, members);
+            }
             self.for_each(Step::Rewrite, members);
         }
         self.for_each(

@@ -5,7 +5,10 @@ use quorate_model::{
     TaskPeer, TaskSnapshot,
 };
 
-use crate::{rules::planning::plan::tasks::member_of, text::RecoveryFacts};
+use crate::{
+    rules::planning::plan::tasks::{identity_of, member_of, placed},
+    text::RecoveryFacts,
+};
 
 /// `None` if nothing happens on the machine of `member` in this step.
 pub(super) fn task_of(
@@ -30,10 +33,11 @@ pub(super) fn task_of(
             && facts.listening.contains(&member.address.as_str()),
         ..member_of(member)
     };
-    Some(MachineTask {
+    let task = MachineTask {
         is_check: step == Step::Check,
         ..MachineTask::new(facts.token, member, action)
-    })
+    };
+    Some(placed(task, identity_of(facts.view), facts.registration))
 }
 
 /// The action that gives a member the data of the source.

@@ -7,7 +7,7 @@ use quorate_model::{
     ChangeState, Check, ClusterView, Goal, Level, MachineAction, MachineTask, Member, MemberState,
     NextStep, NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode, Recovery,
     RecoveryMethod, RecoveryObservations, RecoveryProcedure, RecoveryProof, RecoveryStep as Step,
-    Task, WayBack,
+    Registration, Task, WayBack,
 };
 
 use super::{RecoverySituation, has_leader, start_checks, steps::STEP_TIMEOUT_MS, survivors};
@@ -171,6 +171,19 @@ pub(crate) fn left_stopped(plan: &Plan) -> Option<NextStep> {
     (!names.is_empty()).then(|| words::left_stopped(&names))
 }
 
+/// The command that ends the temporary scaling of a rebuild. After half an undo, the pods must stay off.
+pub(crate) fn scale_back(plan: &Plan, registration: &Registration) -> Option<NextStep> {
+    let set = registration.hosts.deployment.stateful_set()?;
+    let emptying = begun(plan, &[Step::Empty]).find_map(|step| step.machine_task.clone())?;
+    let start = MachineTask {
+        action: MachineAction::Start,
+        ..emptying
+    };
+    let command = script(&start, &Target::of(registration)).paste();
+    (!has_begun(plan, &[Step::Unseal]))
+        .then(|| NextStep::command(text::pods::scale_back(set), command))
+}
+
 /// The next steps back, for a recovery that has not reached its end.
 pub(crate) fn offers(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     let Some(way_back) = after(plan) else {
@@ -227,6 +240,11 @@ fn offer_former_data(
                 .chain([MachineAction::Start])
             {
                 let task = MachineTask::new(&job_after(plan), tasks::member_of(member), action);
+                let task = tasks::placed(
+                    task,
+                    tasks::identity_of(evidence.view),
+                    evidence.registration,
+                );
                 steps.push(words::offer_script(&task, &script(&task, &target)));
             }
         }
@@ -350,6 +368,17 @@ pub(super) fn plan(
         warn(ReasonCode::OpenIssue, words::stay_down(&absent));
     }
     let recovery = result(id, members, way_back);
+    if let Some(node) = recovery.retired.first()
+        && situation
+            .state
+            .registration
+            .hosts
+            .deployment
+            .stateful_set()
+            .is_some()
+    {
+        return Err(invalid(text::pods::cannot_keep_off(node.label())));
+    }
     let steps = Steps {
         situation,
         job: job_after(latest),
@@ -451,17 +480,17 @@ impl Steps<'_> {
             };
             let mut own = PlanStep {
                 needs_confirmation: step.needs_confirmation()
-                    || (step == Step::Stop && tasks::is_systemd(registration)),
+                    || (step == Step::Stop && tasks::is_built_in(registration)),
                 ..new_step(step, Some(member))
             };
-            tasks::assign(&mut own, task, registration);
+            tasks::assign(&mut own, task, self.situation.view, registration);
             self.list.push(own);
         }
     }
 }
 
 fn new_step(step: Step, member: Option<&Member>) -> PlanStep {
-    let (text, detail) = words::step(step, member.map_or("", |member| &member.name));
+    let (text, detail) = words::step(step, member.map_or("", Member::label));
     let address = member.and_then(|member| member.api_address.clone());
     PlanStep {
         text,

@@ -1,0 +1,271 @@
+//! OpenBao and Vault as the pods of a StatefulSet. These scripts run on the user's own machine, with kubectl.
+
+use quorate_model::{Installation, MachineAction, MachineTask, PeerAddress, StatefulSet};
+
+use crate::{
+    Reported, Script, Target, quoted,
+    script::{Builder, job_name},
+    task::{self, Backend},
+};
+
+const REMEDY: &str = "Use --run, which inspects the pods. To paste, cancel the plan, run `quorate ctl inspect CLUSTER` as an administrator, and plan again.";
+const KEEP_NEW_DATA: &str = r#"in_pod "$POD" begin_job keep_new_data"#;
+
+/// The two parts of a script.
+struct Parts {
+    client: Builder,
+    pod: Builder,
+}
+
+pub(crate) fn script(task: &MachineTask, target: &Target<'_>, set: &StatefulSet) -> Script {
+    let Some(mut parts) = Parts::new(task, target, set) else {
+        return task::unsupported();
+    };
+    if let MachineAction::Unseal { migrates } = task.action
+        && !task.is_check
+    {
+        return unseal(parts.pod, task, target, set, migrates);
+    }
+    let Some((checks, actions)) = calls(&task.action) else {
+        return task::unsupported();
+    };
+    parts.set_values(task);
+    parts.client.check(checks);
+    parts.client.run(actions);
+    parts.joined().build()
+}
+
+/// The text for `sh -c` that calls one function of the client.
+pub(crate) fn calling(
+    function: &'static str,
+    task: &MachineTask,
+    target: &Target<'_>,
+    set: &StatefulSet,
+) -> String {
+    let Some(mut parts) = Parts::new(task, target, set) else {
+        return task::unsupported().paste();
+    };
+    parts.client.is_check = false;
+    parts.client.run(&[function]);
+    parts.joined().text()
+}
+
+type Calls = &'static [&'static str];
+
+/// What a task checks, and what it then does.
+const fn calls(action: &MachineAction) -> Option<(Calls, Calls)> {
+    Some(match action {
+        MachineAction::Restart => (
+            &[
+                "require_claim",
+                "require_right delete pods",
+                "require_right patch persistentvolumeclaims",
+                "require_right create pods --subresource exec",
+            ],
+            &["replace_pod", "start_pod"],
+        ),
+        MachineAction::Join { .. } => (
+            &["check_can_scale", "check_volume"],
+            &[
+                "change_volume move_aside",
+                "scale_back",
+                "start_pod",
+                KEEP_NEW_DATA,
+            ],
+        ),
+        MachineAction::RequestJoin { .. } => (&[], &[r#"in_pod "$POD" join_leader"#]),
+        MachineAction::ScaleDown { .. } => (
+            &[
+                "check_can_scale",
+                r#"require_no_pod_after "$LAST_MEMBER""#,
+                "check_volume",
+            ],
+            &["scale_down"],
+        ),
+        MachineAction::Retire => (&["check_volume"], &["change_volume move_aside"]),
+        MachineAction::WritePeers { .. } => (
+            &["require_claim", "check_volume check_survivor"],
+            &[
+                "change_volume check_survivor write_peers_file",
+                "scale_back",
+                "start_pod",
+            ],
+        ),
+        MachineAction::Reach => (
+            &[],
+            &[
+                r#"in_pod "$POD" require_raft_port"#,
+                "say 'The check has passed.'",
+            ],
+        ),
+        MachineAction::Unseal { .. } => (&[], &[]),
+        // With `retry_join`, other pods would join the node while it has temporary keys.
+        MachineAction::Empty => (
+            &["check_claims_stay", "check_volume"],
+            &[
+                "scale_down_for_now 1",
+                "change_volume move_aside",
+                "start_pod",
+                KEEP_NEW_DATA,
+            ],
+        ),
+        MachineAction::Load { .. } => (
+            &["check_claims_stay", "check_volume check_snapshot_space"],
+            &[
+                "start_pod",
+                "change_volume clear_interrupted_load",
+                r#"in_pod "$POD" begin_job hand_over_snapshot load_snapshot"#,
+            ],
+        ),
+        MachineAction::KeepOff => (&["check_claims_stay"], &["scale_down_for_now 0"]),
+        MachineAction::SwitchBack { .. } => (
+            &[
+                "check_claims_stay",
+                "require_claim",
+                "check_volume check_way_back",
+            ],
+            &["change_volume check_way_back return_to_former_data"],
+        ),
+        MachineAction::Start => (&["check_can_scale"], &["scale_back", "start_pod"]),
+        MachineAction::Reboot
+        | MachineAction::Rebuild { .. }
+        | MachineAction::RunRecovery { .. } => return None,
+    })
+}
+
+impl Parts {
+    /// `None` unless the member is a pod of `set`.
+    fn new(task: &MachineTask, target: &Target<'_>, set: &StatefulSet) -> Option<Self> {
+        let number = set.number_of(&task.member.host)?;
+        let found = installation(target);
+        let layout = found.and_then(|found| found.pod.as_ref());
+        let remedy = if target.is_inspected { "" } else { REMEDY };
+
+        let mut pod = task::begin(task, target.kind);
+        pod.include(include_str!("statefulset/pod.sh"));
+        pod.set("PROGRAM", Backend::of(target.kind).program);
+        pod.set("OWN_ADDRESS", own_address(task, target));
+        pod.set("DATA_DIR", found.map_or("", |found| &found.data_dir));
+        pod.set(
+            "LEADER_CA",
+            found
+                .and_then(|found| found.ca_file.as_deref())
+                .unwrap_or_default(),
+        );
+        pod.set("SERVER_NAME", names(target.tls_server_name));
+        pod.set("REMEDY", remedy);
+        let identity = task.identity.clone().unwrap_or_default();
+        pod.set("CLUSTER_ID", names(identity.cluster_id));
+        pod.set("MEMBER_IDS", names(identity.member_ids));
+        pod.check(&["select_node"]);
+
+        let mut client = Builder::for_client(&task.job, include_str!("statefulset/client.sh"));
+        client.is_check = task.is_check || task.job.is_empty();
+        client.set("NAMESPACE", Reported::name(&set.namespace));
+        client.set("STATEFULSET", Reported::name(&set.name));
+        client.set("POD", Reported::name(&set.pod(number)));
+        client.set("NUMBER", number.to_string());
+        client.set("CONTAINER", layout.map_or("", |layout| &layout.container));
+        client.set("VOLUME", layout.map_or("data", |layout| &layout.volume));
+        client.set("ATTEMPT", task.attempt.to_string());
+        client.set("REMEDY", remedy);
+        if !target.is_inspected {
+            client.check(&["name_context"]);
+        }
+        client.check(&["read_set", "check_identity"]);
+        Some(Self { client, pod })
+    }
+
+    fn set_values(&mut self, task: &MachineTask) {
+        match &task.action {
+            MachineAction::ScaleDown { last } => self.client.set("LAST_MEMBER", last.to_string()),
+            MachineAction::RequestJoin { leader } => {
+                self.pod.set("LEADER", Reported::address(leader))
+            }
+            MachineAction::WritePeers { id } => self.pod.set("MEMBER_ID", Reported::name(id)),
+            MachineAction::SwitchBack { to_before } => {
+                self.pod.set("EARLIER_JOB", job_name(to_before))
+            }
+            MachineAction::Load {
+                has_shamir_seal,
+                cluster_id,
+                ..
+            } => task::set_seal(&mut self.pod, *has_shamir_seal, cluster_id.as_deref()),
+            _ => {}
+        }
+    }
+
+    fn joined(mut self) -> Builder {
+        self.pod.check(&["find_data"]);
+        self.client.with_pod_script(self.pod)
+    }
+}
+
+/// All pods have one template.
+fn installation<'a>(target: &Target<'a>) -> Option<&'a Installation> {
+    target
+        .installations
+        .iter()
+        .max_by_key(|found| found.saved_at)
+}
+
+/// Separated by spaces.
+fn names(values: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let checked = values
+        .into_iter()
+        .map(|value| Reported::name(value.as_ref()).to_string());
+    checked.collect::<Vec<_>>().join(" ")
+}
+
+/// The API from inside the pod. Quorate may reach it at another port.
+fn own_address(task: &MachineTask, target: &Target<'_>) -> String {
+    let listener = installation(target).and_then(|found| found.api_addresses.last());
+    let address = listener
+        .or(task.member.api_address.as_ref())
+        .map_or("", String::as_str);
+    let scheme = if address.starts_with("https:") {
+        "https"
+    } else {
+        "http"
+    };
+    format!(
+        "{scheme}://127.0.0.1:{}",
+        PeerAddress::of(address).port.unwrap_or(8200)
+    )
+}
+
+/// One call of kubectl, which gets the terminal.
+fn unseal(
+    mut pod: Builder,
+    task: &MachineTask,
+    target: &Target<'_>,
+    set: &StatefulSet,
+    migrates: bool,
+) -> Script {
+    let command = if target.is_inspected {
+        pod.set("MIGRATES", migrates.to_string());
+        pod.is_check = false;
+        pod.run(&["prompt_for_keys"]);
+        format!("sh -c {}", quoted(&pod.text()))
+    } else {
+        let address = own_address(task, target);
+        format!(
+            "{} operator unseal -address={address}{}{}",
+            Backend::of(target.kind).program,
+            if address.starts_with("https:") {
+                " -tls-skip-verify"
+            } else {
+                ""
+            },
+            if migrates { " -migrate" } else { "" },
+        )
+    };
+    let layout = installation(target).and_then(|found| found.pod.as_ref());
+    let container = layout.map(|layout| format!(" --container {}", quoted(&layout.container)));
+    Script::line(format!(
+        "kubectl --namespace {} exec -it {}{} -- {command}",
+        Reported::name(&set.namespace),
+        Reported::name(&set.pod_of(&task.member.host).unwrap_or_default()),
+        container.unwrap_or_default(),
+    ))
+}

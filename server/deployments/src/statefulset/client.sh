@@ -1,0 +1,298 @@
+# shellcheck shell=sh disable=SC2016,SC2153
+# The part of a task that runs on the user's machine, with kubectl. It calls the functions of `pod.sh` by name.
+#
+# Kubernetes cannot keep one pod of a StatefulSet off, and a deleted pod returns only when all lower ones are ready.
+# So data changes under the running member, whose container then restarts.
+
+kube() {
+  kubectl --namespace "$NAMESPACE" "$@"
+}
+
+of_set() {
+  kube get statefulset "$STATEFULSET" --output "jsonpath=$1"
+}
+
+# Takes what it waits for, and a condition.
+await() {
+  end=$(($(date +%s) + 300))
+  until "$2"; do
+    [ "$(date +%s)" -lt "$end" ] || fail "Timeout: $1. For the cause, run: kubectl --namespace $NAMESPACE events"
+    sleep 1
+  done
+}
+
+name_context() {
+  say "Context: $(kubectl config view --minify --output 'jsonpath={.current-context}')"
+}
+
+read_set() {
+  found=$(of_set '{.spec.replicas}|{.metadata.annotations.quorate-former-replicas}|{.spec.persistentVolumeClaimRetentionPolicy.whenScaled}|{.spec.ordinals.start}|{.spec.volumeClaimTemplates[*].metadata.name}|{.spec.template.spec.containers[0].name}') ||
+    fail "Cannot read the StatefulSet $STATEFULSET. Check your context, and [clusters.hosts]."
+  IFS='|' read -r REPLICAS FORMER_REPLICAS WHEN_SCALED first VOLUMES first_container <<END
+$found
+END
+  [ "${first:-0}" = 0 ] || fail "$STATEFULSET begins with pod $first. Remove spec.ordinals from it."
+  CONTAINER=${CONTAINER:-$first_container}
+  OF_CONTAINER=".spec.template.spec.containers[?(@.name==\"$CONTAINER\")]"
+  MOUNT=$(of_set "{$OF_CONTAINER.volumeMounts[?(@.name==\"$VOLUME\")].mountPath}")
+  [ -n "$MOUNT" ] || fail "The container $CONTAINER has no volume $VOLUME. $REMEDY"
+}
+
+read_pod() {
+  status=".status.containerStatuses[?(@.name==\"$CONTAINER\")]"
+  found=$(kube get pod "$POD" --ignore-not-found --output "jsonpath={.metadata.uid}|{.metadata.deletionTimestamp}|{.spec.nodeName}|{$status.containerID}|{$status.state.running.startedAt}") || exit
+  IFS='|' read -r POD_UID DELETED_AT NODE CONTAINER_ID STARTED_AT <<END
+$found
+END
+}
+
+has_claim() {
+  found=$(kube get pvc "$VOLUME-$POD" --ignore-not-found --output 'jsonpath={.status.phase}{.metadata.deletionTimestamp}') || exit
+  case $found in
+  Bound) ;;
+  "" | Pending) return 1 ;;
+  *) fail "The claim $VOLUME-$POD has lost its volume, or is being deleted. If its data is lost, delete the claim and the pod $POD." ;;
+  esac
+}
+
+require_claim() {
+  has_claim || fail "$POD has no volume, and so no data."
+}
+
+# Takes a pod, and functions.
+in_pod() {
+  target=$1
+  shift
+  pod_script | kube exec --stdin "$target" --container "$CONTAINER" -- env "MOUNT=$MOUNT" "CONTAINER_ID=${CONTAINER_ID:-}" sh -s "$@"
+}
+
+# Production and staging often have the same names. One pod of this cluster is the proof.
+check_identity() {
+  stranger=
+  for number in $(seq 0 "$REPLICAS"); do
+    case $(in_pod "$STATEFULSET-$number" print_identity 2>/dev/null) in
+    same) return ;;
+    other) stranger=$STATEFULSET-$number ;;
+    esac
+  done
+  [ -z "$stranger" ] || fail "$stranger in this context belongs to another cluster. Select the right one: kubectl config use-context NAME"
+  say "warning: No pod shows which cluster it belongs to. Make sure that the context is the right one."
+}
+
+# Takes the arguments of `kubectl auth can-i`.
+require_right() {
+  kube auth can-i --quiet "$@" || fail "You need this right in the namespace $NAMESPACE: $*"
+}
+
+member_responds() {
+  read_pod
+  [ -n "$STARTED_AT" ] && [ -z "$DELETED_AT" ] && in_pod "$POD" responds 2>/dev/null
+}
+
+# A container that crashes in a loop runs only for moments.
+can_enter_member() {
+  ! member_responds || return 0
+  [ -z "$DELETED_AT" ] || delete_pod
+  [ -n "$STARTED_AT" ] || return 1
+  ! kube exec "$POD" --container "$CONTAINER" -- sleep 5 || return 0
+  before=$STARTED_AT
+  sleep 3
+  read_pod
+  [ "$STARTED_AT" != "$before" ] || fail_on_node
+  return 1
+}
+
+fail_on_node() {
+  fail "$POD on the node $NODE does not respond. If that node is switched off, run: kubectl taint node $NODE node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+}
+
+is_pod_gone() {
+  read_pod
+  [ "$POD_UID" != "$doomed" ]
+}
+
+delete_pod() {
+  read_pod
+  doomed=$POD_UID
+  [ -n "$doomed" ] || return 0
+  [ -n "$DELETED_AT" ] || kube delete pod "$POD" --ignore-not-found --wait=false >/dev/null || exit
+  (await "$POD does not end" is_pod_gone) || fail_on_node
+  read_pod
+}
+
+# Takes the metadata, the type of a patch, and that patch for the spec.
+print_pod() {
+  of_set '{.spec.template}' | sed 's/^{/{"apiVersion":"v1","kind":"Pod",/' |
+    kube patch --local --filename - --output json --type "$2" --patch "{\"metadata\":$1,\"spec\":$3}"
+}
+
+print_volume() {
+  echo "{\"name\":\"$1\",\"persistentVolumeClaim\":{\"claimName\":\"$1-$POD\"}}"
+}
+
+# It has the member's image, user and node, but not its labels, so no Service leads to it.
+print_temporary_pod() {
+  found=$(of_set "{$OF_CONTAINER.image}|{$OF_CONTAINER.securityContext}|{$OF_CONTAINER.resources}|{$OF_CONTAINER.volumeMounts[?(@.name==\"$VOLUME\")]}|{range .spec.template.spec.tolerations[*]}{@},{end}")
+  IFS='|' read -r image security resources mount tolerations <<END
+$found
+END
+  print_pod "{\"name\":\"quorate-$POD-$$\",\"labels\":null,\"annotations\":null}" merge "{
+    \"containers\": [{\"name\": \"$CONTAINER\", \"image\": \"$image\", \"imagePullPolicy\": \"IfNotPresent\", \"command\": [\"sleep\", \"3600\"],
+      \"securityContext\": ${security:-null}, \"resources\": ${resources:-null}, \"volumeMounts\": [$mount]}],
+    \"volumes\": [$(print_volume "$VOLUME")], \"nodeName\": \"$NODE\",
+    \"tolerations\": [$tolerations {\"key\": \"node.kubernetes.io/unschedulable\", \"operator\": \"Exists\"}],
+    \"affinity\": {\"podAntiAffinity\": null}, \"topologySpreadConstraints\": null, \"initContainers\": null, \"readinessGates\": null,
+    \"automountServiceAccountToken\": false, \"restartPolicy\": \"Never\", \"terminationGracePeriodSeconds\": 1}" |
+    kube label --local --filename - --output json "quorate-task-for=$POD"
+}
+
+# Sets PLACE to a running pod with the member's volume. A killed script may have left its temporary pod.
+enter_volume() {
+  kube delete pod --selector "quorate-task-for=$POD" --timeout 1m >/dev/null
+  PLACE=$POD
+  ! can_enter_member || return 0
+  PLACE=quorate-$POD-$$
+  trap leave_volume EXIT
+  trap 'exit 1' INT TERM
+  print_temporary_pod | kube create --validate=false --filename - >/dev/null
+  kube wait pod "$PLACE" --for condition=Ready --timeout 3m >/dev/null || {
+    kube events --for "pod/$PLACE" >&2
+    fail "A temporary pod for the claim $VOLUME-$POD does not start. If its volume is lost, delete the claim and the pod $POD."
+  }
+}
+
+leave_volume() {
+  [ "$PLACE" = "$POD" ] || kube delete pod "$PLACE" --ignore-not-found --timeout 1m >/dev/null
+}
+
+# Takes the checks. It creates no pod, so they may have to wait for the task.
+check_volume() {
+  require_right create pods --subresource exec
+  require_right delete pods
+  if has_claim && can_enter_member; then in_pod "$POD" check_data "$@"; fi
+  read_pod
+  print_temporary_pod | kube create --validate=false --dry-run=server --filename - >/dev/null ||
+    fail "This task may need a temporary pod, and cannot create one. The cause is above."
+}
+
+# Takes the functions that change the data. Afterwards, no process has the former data open.
+change_volume() {
+  has_claim || return 0
+  enter_volume
+  in_pod "$PLACE" check_data begin_job "$@"
+  outdated=$(in_pod "$PLACE" print_outdated_container)
+  leave_volume
+  if [ "$PLACE" != "$POD" ]; then
+    delete_pod
+  elif [ "$outdated" = "$CONTAINER_ID" ]; then
+    # The command ends with the container.
+    in_pod "$POD" end_process 2>/dev/null || true
+    await "$POD does not restart" has_new_container
+  fi
+}
+
+has_new_container() {
+  member_responds && [ "$CONTAINER_ID" != "$outdated" ]
+}
+
+# Takes the replicas, and those to return to.
+scale() {
+  former=null
+  [ -z "$2" ] || former=\"$2\"
+  kube patch statefulset "$STATEFULSET" --type merge >/dev/null \
+    --patch "{\"metadata\":{\"annotations\":{\"quorate-former-replicas\":$former}},\"spec\":{\"replicas\":$1}}"
+  [ "$REPLICAS" = "$1" ] || say "Scaled $STATEFULSET from $REPLICAS to $1.${2:+ A later step returns to $2.}"
+  REPLICAS=$1 FORMER_REPLICAS=$2
+}
+
+check_can_scale() {
+  require_right patch "statefulset/$STATEFULSET"
+}
+
+check_claims_stay() {
+  check_can_scale
+  [ "$WHEN_SCALED" != Delete ] ||
+    fail "This plan scales $STATEFULSET down for a while, and Kubernetes would then delete claims with data that is still needed. Set persistentVolumeClaimRetentionPolicy.whenScaled to Retain first; in Helm, it is under server."
+}
+
+# Takes the number of pods that stay. Kubernetes itself deletes none while a lower one is not ready.
+scale_down_for_now() {
+  scale "$1" "${FORMER_REPLICAS:-$REPLICAS}"
+  number=$1 pods=
+  while [ "$number" -lt "$FORMER_REPLICAS" ]; do
+    pods="$pods $STATEFULSET-$number"
+    number=$((number + 1))
+  done
+  # shellcheck disable=SC2086
+  [ -z "$pods" ] || kube delete pod $pods --ignore-not-found --timeout 5m >/dev/null
+}
+
+scale_back() {
+  [ -z "$FORMER_REPLICAS" ] || scale "$FORMER_REPLICAS" ""
+}
+
+# Takes a number.
+require_no_pod_after() {
+  [ "$REPLICAS" -le $(($1 + 1)) ] ||
+    fail "$STATEFULSET has $REPLICAS replicas, and this would also stop the pods after $STATEFULSET-$1, which may have data that is still needed. If they have none, scale it to $(($1 + 1)) first."
+}
+
+scale_down() {
+  require_no_pod_after "$NUMBER"
+  [ "$REPLICAS" -le "$NUMBER" ] || scale "$NUMBER" ""
+  delete_pod
+  if [ "$WHEN_SCALED" = Delete ]; then
+    say "The policy of $STATEFULSET makes Kubernetes delete the claims of $POD."
+  elif has_claim; then
+    # Otherwise the next scaling would start a removed member.
+    change_volume move_aside
+    say "The claim $VOLUME-$POD stays. Delete it when you no longer need that data."
+  fi
+}
+
+# The StatefulSet adopts a pod with its labels and the right name.
+create_member_pod() {
+  volumes=
+  for name in $VOLUMES; do volumes=${volumes:+$volumes,}$(print_volume "$name"); done
+  revision=$(of_set '{.status.updateRevision}')
+  service=$(of_set '{.spec.serviceName}')
+  print_pod "{\"name\":\"$POD\",\"labels\":{\"controller-revision-hash\":\"$revision\",\"statefulset.kubernetes.io/pod-name\":\"$POD\",\"apps.kubernetes.io/pod-index\":\"$NUMBER\"}}" \
+    strategic "{\"hostname\":\"$POD\",\"subdomain\":\"$service\",\"volumes\":[$volumes]}" |
+    kube create --validate=false --filename - >/dev/null || { read_pod && [ -n "$POD_UID" ]; }
+  say "Created $POD from the template of $STATEFULSET, which waits for a lower pod."
+}
+
+start_pod() {
+  [ "$REPLICAS" -gt "$NUMBER" ] || scale $((NUMBER + 1)) "$FORMER_REPLICAS"
+  for _ in 1 2 3 4 5; do
+    read_pod
+    [ -z "$POD_UID" ] || break
+    sleep 1
+  done
+  if [ -z "$POD_UID" ] && has_claim; then create_member_pod; fi
+  await "$POD does not start" member_responds
+  say "$POD runs on the node $NODE."
+}
+
+# The claim records the old pod, so that a second run leaves the new one alone.
+replace_pod() {
+  read_pod
+  record=$(kube get pvc "$VOLUME-$POD" --output 'jsonpath={.metadata.annotations.quorate-restart}')
+  if [ "${record% *}" != "$JOB.$ATTEMPT" ] || [ "${record#* }" = "$POD_UID" ]; then
+    kube annotate pvc "$VOLUME-$POD" --overwrite "quorate-restart=$JOB.$ATTEMPT $POD_UID" >/dev/null
+    delete_pod
+  fi
+}
+
+send_snapshot() {
+  has_claim || start_pod
+  enter_volume
+  kube exec --stdin "$PLACE" --container "$CONTAINER" -- sh -c 'umask 077; cat >"$0.part"' "$MOUNT/.quorate-$JOB.snap"
+  in_pod "$PLACE" accept_snapshot
+}
+
+discard_snapshot() {
+  has_claim || return 0
+  enter_volume
+  in_pod "$PLACE" remove_snapshot
+}
