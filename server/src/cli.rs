@@ -23,6 +23,7 @@ mod tokens;
 
 use clap::{Parser, Subcommand};
 use quorate_ctl::{CtlArgs, Exit, output};
+use quorate_domain::text::Platform;
 use rustix::fs::Mode;
 
 use crate::configuration::INSTALLED_CONFIGURATION;
@@ -88,6 +89,13 @@ pub fn run() -> Exit {
     // New files are accessible only to Quorate's own user, whatever umask it inherits. Files for other
     // users get their mode where they are created.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
+    // The Helm chart sets both. The variables of Kubernetes itself would not show that there are Helm values.
+    if let (Ok(namespace), Ok(name)) = (
+        std::env::var("QUORATE_NAMESPACE"),
+        std::env::var("QUORATE_POD"),
+    ) {
+        Platform::Pod { namespace, name }.make_current();
+    }
     let exit = match Cli::parse().command {
         Command::Serve(serve) => serve.run(),
         Command::Demo(demo) => demo.run(),

@@ -1,8 +1,8 @@
 # docs/kubernetes.md explains the setups. No value is a secret: the chart only refers to Secrets that you create.
 
 image:
-  # Required. The repository to which you have pushed Quorate's image.
-  repository: ""
+  # The repository to which you have pushed Quorate's image. The default works only on nodes that have loaded it.
+  repository: quorate
   # Default: the chart's appVersion.
   tag: ""
   pullPolicy: IfNotPresent
@@ -10,7 +10,7 @@ image:
   pullSecrets: []
 
 # 1, or 2 for an active instance and a standby. 2 needs database and signingKey. 0 stops Quorate.
-# With 2, `helm upgrade` does not restart the pods: delete them afterwards.
+# With 2, `helm upgrade` does not replace the pods: delete them if a reload of `config` is not enough.
 replicas: 1
 
 # The URL that browsers use. Default: that of `kubectl port-forward`, on port 7878.
@@ -18,6 +18,7 @@ externalUrl: ""
 
 # The content of quorate.toml; `quorate serve --print-config` lists the keys. The chart sets server.listen,
 # server.data_dir, server.external_url, server.tls.cert_file, server.tls.key_file and [database].
+# Quorate reloads it about a minute after `helm upgrade`.
 config: ""
 
 # Names of Secrets with the files that `config` names. The key KEY of the Secret NAME is /run/secrets/NAME/KEY.
@@ -34,11 +35,11 @@ signingKey:
   secretName: ""
   key: audit.key
 
-# A Secret of the type kubernetes.io/tls. With it, the pods serve HTTPS. The eviction webhook and restore tests
-# need a certificate that is valid for SERVICE.NAMESPACE.svc.
+# A Secret of the type kubernetes.io/tls. With it, the pods serve HTTPS. The eviction webhook, restore tests and
+# the ServiceMonitor need a certificate that is valid for SERVICE.NAMESPACE.svc.
 tls:
   secretName: ""
-  # The key in that Secret with a private certificate authority, such as ca.crt, for restore tests.
+  # The key in that Secret with a private certificate authority, such as ca.crt, for restore tests and the ServiceMonitor.
   caKey: ""
 
 # A volume for the data directory of each instance. Kubernetes cannot change these values after the installation.
@@ -76,12 +77,41 @@ evictionWebhook:
   # Required. The namespaces with pods of members. Never that of Quorate's PostgreSQL.
   namespaces: []
   # While no instance is ready, Fail refuses all evictions in these namespaces, and Ignore allows them unchecked.
-  # Quorate's own pods can always be evicted.
+  # Quorate's own pods can always be evicted, the active one after a minute.
   failurePolicy: Fail
   # A private certificate authority, in PEM format.
   caBundle: ""
   # For example cert-manager.io/inject-ca-from, instead of caBundle.
   annotations: {}
+
+# For the Prometheus operator. It scrapes all instances, as the job quorate.
+serviceMonitor:
+  enabled: false
+  # Required. The Secret with a token of the role viewer.
+  token:
+    secretName: ""
+    key: token
+  # Those by which your Prometheus selects ServiceMonitors.
+  labels: {}
+
+# Limits who can connect to Quorate. `kubectl port-forward`, probes and restore tests always can.
+networkPolicy:
+  enabled: false
+  # As in a NetworkPolicy: the ingress controller, Prometheus, and for the eviction webhook the API servers.
+  from: []
+
+# A Job that restores Quorate's own data onto its volume. It needs replicas: 0.
+restore:
+  # The name of the backup, or latest. Empty: no Job.
+  backup: ""
+  # The name of its [[storage]] in `config`.
+  storage: ""
+  # The lines of `quorate audit key list`: one of these keys must have signed the backup.
+  publicKeys: []
+  # In addition to `secrets` above, such as the one with the key that decrypts the backup.
+  secrets: []
+  # More options of `quorate restore`, such as [--identity, /run/secrets/backup-identity/key].
+  options: []
 
 # CronJobs that test the latest snapshot in a [[storage]] of `config`.
 restoreTests:
@@ -140,7 +170,7 @@ resources:
     cpu: 50m
     memory: 128Mi
 
-# Both meet the Pod Security Standard "restricted", and also apply to restore tests.
+# Both meet the Pod Security Standard "restricted", and also apply to all Jobs.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532

@@ -322,7 +322,7 @@ pub async fn exit_of_settled(waiter: &mut Waiter<'_>, change: &ChangeResponse) -
         return exit;
     };
     output::print_failure(&format!(
-        "the snapshot of {} is not stored in {}; run `sudo quorate check` on Quorate's machine",
+        "the snapshot of {} is not stored in {}; run `quorate check` where Quorate runs",
         snapshot.cluster, copy.storage
     ));
     Exit::Failed

@@ -22,7 +22,7 @@ use service::{InstalledService, UNIT};
 use super::{INSTALLED_CONFIGURATION, errors, privileges, serve};
 use crate::{
     configuration::{Configuration, ConfiguredCluster, configuration_files},
-    console::{copies, notifications},
+    console::{copies, notifications, reload},
     http::listening::tls::ReloadingCertificates,
 };
 
@@ -34,6 +34,9 @@ pub struct CheckArgs {
     /// Print the results as JSON
     #[arg(long)]
     json: bool,
+    /// Only check the keys and the files that a start needs. Use neither the network nor the data directory
+    #[arg(long)]
+    offline: bool,
     /// This process already has the settings of the service
     #[arg(long, hide = true)]
     in_unit: bool,
@@ -47,6 +50,10 @@ struct Report {
 
 impl CheckArgs {
     pub fn run(self) -> Exit {
+        if self.offline {
+            // Drivers need a runtime.
+            return super::wait_for(async { self.run_offline() });
+        }
         let mut obstacle = None;
         if !self.in_unit
             && let Some(service) = InstalledService::using(&self.config)
@@ -75,6 +82,14 @@ impl CheckArgs {
             lines.extend(check(&configuration, self.in_unit).await?);
             Ok(self.print(&lines))
         })
+    }
+
+    fn run_offline(&self) -> anyhow::Result<Exit> {
+        let configuration = Configuration::read(&self.config)?;
+        serve::identity(&configuration)?;
+        notifications::receivers(&configuration.notify)?;
+        reload::connect(&configuration, |_| None)?;
+        Ok(self.print(certificate_line(&configuration).as_slice()))
     }
 
     fn run_as(&self, service: &InstalledService) -> anyhow::Result<Exit> {
@@ -153,14 +168,7 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
     let setups = serve::setups(configuration)?;
     let diagnoses = diagnose(&setups, &configuration.data_dir).await;
     let mut lines = database::lines(configuration).await;
-    if let Some(Err(why)) = configuration
-        .certificates
-        .as_ref()
-        .map(ReloadingCertificates::read)
-    {
-        let line = CheckLine::new(CheckMark::Failure, "server.tls", why);
-        lines.push(line.with_hint(Some("Until this is fixed, Quorate does not start.")));
-    }
+    lines.extend(certificate_line(configuration));
     lines.extend(paths::unwritable_paths(configuration, is_in_unit));
     if let Some(oidc) = identity.oidc() {
         let issuer = oidc.issuer().to_string();
@@ -203,6 +211,12 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
         ));
     }
     Ok(lines)
+}
+
+fn certificate_line(configuration: &Configuration) -> Option<CheckLine> {
+    let why = ReloadingCertificates::read(configuration.certificates.as_ref()?).err()?;
+    let line = CheckLine::new(CheckMark::Failure, "server.tls", why);
+    Some(line.with_hint(Some("Until this is fixed, Quorate does not start.")))
 }
 
 async fn check_storage(settings: &StorageSettings, is_in_unit: bool) -> CheckLine {

@@ -19,7 +19,10 @@ pub use options::ConnectArgs;
 use preparation::Preparation;
 use quorate_control::{ClusterDiagnosis, diagnose, saved_name_of, suggested_join_rules};
 use quorate_ctl::{Exit, output};
-use quorate_domain::identity::ClusterIdentity;
+use quorate_domain::{
+    identity::ClusterIdentity,
+    text::{POD_ADD_BLOCK, Platform},
+};
 use quorate_drivers::{
     http::address_of,
     recognition::{RecognitionFailure, RecognizedBackend, recognize},
@@ -48,6 +51,13 @@ struct Connected {
 
 impl ConnectArgs {
     pub fn run(self) -> Exit {
+        if self.write && Platform::current().is_pod() {
+            let text = "A pod cannot write its configuration.";
+            let hint = format!("Run this command without --write. {POD_ADD_BLOCK}");
+            return ConnectFailure::new(Exit::Usage, "not-written", text)
+                .hint(hint)
+                .print(self.json);
+        }
         let installation = match Installation::find(self.config.as_deref(), self.write) {
             Ok(installation) => installation,
             Err(error) => return errors::misconfigured(&error),
@@ -293,6 +303,7 @@ impl ConnectArgs {
                 }
                 connected.file = Some(file);
             }
+            None if Platform::current().is_pod() => closing.push(POD_ADD_BLOCK.to_owned()),
             None if installation.is_some() => closing.push(format!(
                 "To add this block to the configuration, run:\n\n{}",
                 self.command(&self.address, &[("write", String::new())])

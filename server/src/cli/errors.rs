@@ -5,7 +5,7 @@ use quorate_ctl::{
     Exit,
     output::{print_error, print_failure},
 };
-use quorate_domain::text::CHECK_DATABASE;
+use quorate_domain::text::{CHECK_DATABASE, Platform};
 use rustix::process::getuid;
 
 use crate::configuration::ConfigurationError;
@@ -51,8 +51,8 @@ fn hint(error: &ConfigurationError) -> Option<&'static str> {
     } else if getuid().is_root() {
         Some("let the service read the file: chgrp quorate FILE && chmod 640 FILE")
     } else {
-        Some(
+        Some(Platform::current().provide_file(
             "run this command with sudo. The service itself needs access to the file, too: sudo chgrp quorate FILE && sudo chmod 640 FILE",
-        )
+        ))
     }
 }

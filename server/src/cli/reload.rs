@@ -30,6 +30,7 @@ use crate::{configuration::Configuration, console::reload::Reloader};
 const FOLDER: &str = "reload-requests";
 const KEPT: &str = "the previous configuration stays in use";
 const CHECK_EVERY: Duration = Duration::from_millis(250);
+const RETRY_EVERY: Duration = Duration::from_secs(15);
 /// Shorter than systemd's timeout for a reload.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -129,19 +130,50 @@ pub async fn ask_server(data_dir: &Path) -> anyhow::Result<Option<Reloaded>> {
     result.map(Some).map_err(kept)
 }
 
-/// The requests to a server: SIGHUP, and `quorate reload`.
+/// The version of a configuration that Kubernetes has mounted. The kubelet replaces all files at once, by
+/// changing one link. Other files are not watched, because a person may be halfway through an edit.
+pub struct MountedVersion {
+    link: PathBuf,
+    target: Option<PathBuf>,
+}
+
+impl MountedVersion {
+    /// Call it before reading `file`, so that no change is missed.
+    pub fn of(file: &Path) -> Self {
+        let link = file.with_file_name("..data");
+        let target = fs::read_link(&link).ok();
+        Self { link, target }
+    }
+
+    /// Returns whether it has changed.
+    fn update(&mut self) -> bool {
+        let before = std::mem::replace(&mut self.target, fs::read_link(&self.link).ok());
+        before != self.target
+    }
+}
+
+/// The requests to a server: SIGHUP, `quorate reload`, and a change of its mounted configuration.
 pub struct Requests {
     hangup: Signal,
     folder: PathBuf,
+    mounted: MountedVersion,
+    is_due: bool,
 }
 
 impl Requests {
     /// From now on, SIGHUP does not end the process.
-    pub fn listen(data_dir: &Path) -> io::Result<Self> {
+    pub fn listen(data_dir: &Path, mounted: MountedVersion) -> io::Result<Self> {
         Ok(Self {
             hangup: signal(SignalKind::hangup())?,
             folder: data_dir.join(FOLDER),
+            mounted,
+            is_due: false,
         })
+    }
+
+    /// Adds a request of the server itself.
+    pub const fn request_reload(&mut self) {
+        self.is_due = true;
     }
 
     /// Reloads for each request until `stop`. One reload serves all requests from before it. A standby
@@ -152,6 +184,7 @@ impl Requests {
         active: Option<(&Control, &Url)>,
         stop: &CancellationToken,
     ) {
+        let mut retry_at: Option<Instant> = None;
         loop {
             let is_signalled = tokio::select! {
                 biased;
@@ -160,13 +193,24 @@ impl Requests {
                 () = tokio::time::sleep(CHECK_EVERY) => false,
             };
             let waiting = self.waiting();
-            if !is_signalled && waiting.is_empty() {
+            let has_changed = self.mounted.update();
+            let is_due = std::mem::take(&mut self.is_due);
+            if !is_signalled && !has_changed && !is_due && waiting.is_empty() {
+                if let Some((control, site)) = active
+                    && retry_at.is_some_and(|at| at <= Instant::now())
+                {
+                    let result = reloader.apply(control, site).await;
+                    retry_at = result.is_err().then(|| Instant::now() + RETRY_EVERY);
+                }
                 continue;
             }
             let result = match active {
                 Some((control, site)) => reloader.reload(control, site).await,
                 None => reloader.reload_standby(),
             };
+            // Open work ends and Secrets arrive without another change of the mounted files.
+            retry_at = (result.is_err() && self.mounted.target.is_some())
+                .then(|| Instant::now() + RETRY_EVERY);
             let response = serde_json::to_vec(&result).unwrap_or_default();
             for (path, mut file) in waiting {
                 if let Err(error) = file.write_all(&response).and(fs::remove_file(path)) {

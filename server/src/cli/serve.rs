@@ -40,13 +40,14 @@ impl ServeArgs {
             return Exit::Done;
         }
         logs::start(self.log_format);
+        let mounted = reload::MountedVersion::of(&self.config);
         match Configuration::read(&self.config) {
             Ok(configuration) => {
                 let data_dir = configuration.data_dir.clone();
                 privileges::run_as_owner(
                     &data_dir,
                     privileges::Root::GivenUp,
-                    serve(self.config, configuration),
+                    serve(self.config, configuration, mounted),
                 )
             }
             Err(error) => errors::misconfigured(&error),
@@ -54,9 +55,13 @@ impl ServeArgs {
     }
 }
 
-async fn serve(file: PathBuf, configuration: Configuration) -> anyhow::Result<Exit> {
+async fn serve(
+    file: PathBuf,
+    configuration: Configuration,
+    mounted: reload::MountedVersion,
+) -> anyhow::Result<Exit> {
     let stop = signals::stop()?;
-    let mut requests = reload::Requests::listen(&configuration.data_dir)?;
+    let mut requests = reload::Requests::listen(&configuration.data_dir, mounted)?;
     let postgres = configuration.database.clone();
     if let Some(postgres) = &postgres {
         postgres.check_url().map_err(|error| ConfigurationError {
@@ -99,7 +104,11 @@ async fn run_term(
     let Some(lock) = lock? else {
         return Ok(());
     };
-    let _logged = reloader.reload_standby();
+    // Only an active instance has issues, so it has to find again what a standby could not apply.
+    let reloaded = reloader.reload_standby();
+    if !reloaded.is_ok_and(|summary| summary.needs_restart.is_empty()) {
+        requests.request_reload();
+    }
     let is_lost = lock.is_lost();
     match run_active(reloader, requests, Some(lock), stop).await {
         Err(error) if is_lost.await => {

@@ -148,3 +148,15 @@ fn differing(old: &BTreeMap<String, &Value>, new: &BTreeMap<String, &Value>) -> 
     let differs = |item: &&String| old.get(*item) != new.get(*item);
     all.into_iter().filter(differs).cloned().collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::RELOADED;
+
+    #[test]
+    fn chart_keeps_its_pod_for_the_reloaded_sections() {
+        let template = include_str!("../../../packaging/helm/quorate/templates/statefulset.yaml");
+        let sections = RELOADED.map(|section| format!("{section:?}")).join(" ");
+        assert!(template.contains(&format!(".Values.config) {sections} -")));
+    }
+}

@@ -62,6 +62,7 @@ impl Reloader {
         let new = checked.inspect_err(|why| tracing::error!(why, "{KEPT}"))?;
         let summary = new.difference(&self.running, &self.started);
         self.running = new;
+        tracing::info!("{summary}");
         Ok(summary)
     }
 
@@ -81,17 +82,18 @@ impl Reloader {
     /// Why nothing was applied, one error on each line. That is recorded, and an issue.
     pub async fn reload(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
         let reloaded = self.apply(control, site).await;
-        match &reloaded {
-            Ok(summary) => tracing::info!("{summary}"),
-            Err(why) => {
-                tracing::error!(why, "{KEPT}");
-                control.reject_configuration(why).await;
-            }
+        if let Err(why) = &reloaded {
+            tracing::error!(why, "{KEPT}");
+            control.reject_configuration(why).await;
         }
         reloaded
     }
 
-    async fn apply(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
+    /// Like [`Reloader::reload`], but records no error.
+    ///
+    /// # Errors
+    /// Why nothing was applied.
+    pub async fn apply(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
         let new = self.read()?;
         let receivers = notifications::receivers(&new.notify).map_err(|error| error.to_string())?;
         let kept = |cluster: &ConfiguredCluster| {
@@ -133,6 +135,7 @@ impl Reloader {
             }
         }
         (self.running, self.drivers) = (new, drivers);
+        tracing::info!("{summary}");
         Ok(summary)
     }
 }

@@ -156,3 +156,30 @@ async fn unchecked_eviction_has_a_warning() {
         assert_eq!(response["warnings"][0].is_string(), has_warning, "{answer}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn maintenance_ends_if_the_pod_stays() {
+    let console = in_namespace("raft").await;
+    let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
+    assert_eq!(denial(&console, &ctl, &review("n2"), "10s").await, None);
+    wait::until("it ends", wait::seconds(60).every_ms(500), async || {
+        ctl.open_maintenance().await.is_empty()
+    })
+    .await;
+    let all = ctl.json("maintenance list --all").await.to_string();
+    assert!(all.contains("not seen to restart"), "{all}");
+    assert_eq!(denial(&console, &ctl, &review("n3"), "10s").await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn denial_names_the_dead_member() {
+    let console = in_namespace("raft").await;
+    let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
+    console.cluster.kill("n3");
+    wait::until("n3 is missed", wait::DEFAULT, async || {
+        ctl.json("show sim").await["quorum"]["tolerates"] == 0
+    })
+    .await;
+    let message = denial(&console, &ctl, &review("n2"), "10s").await.unwrap();
+    assert!(message.contains("n3"), "{message}");
+}

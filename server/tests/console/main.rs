@@ -50,6 +50,7 @@ mod openapi;
 mod openziti;
 mod password_guessing;
 mod plans;
+mod pod;
 mod policies;
 mod printed_commands;
 mod program;

@@ -3,6 +3,8 @@
 
 use quorate_model::Timestamp;
 
+use super::Platform;
+
 pub const AUDIT_REFUSES: &str =
     "The audit log cannot be written. Changes are disabled: nothing is sent to any cluster.";
 pub const AUDIT_DOUBTED: &str =
@@ -130,8 +132,9 @@ pub const BACKUP_FAILS: &str = "Cannot back up Quorate's data. Quorate retries a
 #[must_use]
 pub fn backup_fix(why: &str) -> String {
     format!(
-        "{} Then run `sudo quorate reload` to retry at once.",
-        audit_fix(why)
+        "{} Then run `{}quorate reload` to retry at once.",
+        audit_fix(why),
+        Platform::current().command_prefix()
     )
 }
 
@@ -146,7 +149,8 @@ pub const CONFIGURATION_REJECTED: &str =
 pub fn configuration_fix(why: &str) -> String {
     let errors: Vec<&str> = why.lines().map(|line| line.trim_end_matches('.')).collect();
     format!(
-        "Fix this, then run `sudo quorate reload`: {}.",
+        "Fix this, then {}: {}.",
+        Platform::current().apply_configuration(),
         errors.join(". ")
     )
 }
@@ -155,7 +159,8 @@ pub const RESTART_NEEDED: &str = "A part of the configuration applies only after
 
 #[must_use]
 pub fn restart_to_apply(keys: &[String]) -> String {
-    format!("Restart Quorate to apply {}.", super::listed(keys))
+    let restart = Platform::current().restart();
+    format!("{restart} to apply {}.", super::listed(keys))
 }
 
 /// `why` is an error, with or without a full stop.

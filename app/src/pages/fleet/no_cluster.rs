@@ -35,7 +35,7 @@ pub fn next_step(session: Option<&UserSession>) -> AnyView {
 fn connect() -> AnyView {
     view! {
         <ol class="connect">
-            <li><p>{words::RUN}</p> <pre tabindex="0">{words::CONNECT_COMMAND}</pre></li>
+            <li><p>{words::RUN}</p> <pre tabindex="0">{words::CONNECT_COMMAND}</pre> <p>{words::WITH_HELM}</p></li>
             <li><p>{words::FOLLOW}</p></li>
             <li><p>{words::APPEARS}</p></li>
         </ol>

@@ -44,6 +44,25 @@
 {{- end -}}
 {{- end -}}
 
+{{- if and .networkPolicy.enabled (not .networkPolicy.from) (or .evictionWebhook.enabled .ingress.enabled .serviceMonitor.enabled) -}}
+{{- fail "networkPolicy.from is empty. List those that call Quorate: the API servers, the ingress controller, Prometheus." -}}
+{{- end -}}
+{{- if and .serviceMonitor.enabled (not .serviceMonitor.token.secretName) -}}
+{{- fail "serviceMonitor.token.secretName is missing, so Prometheus would get no metrics of clusters. Put a token of the role viewer into a Secret." -}}
+{{- end -}}
+
+{{- if .restore.backup -}}
+{{- if .database.secretName -}}
+{{- fail "restore is only for SQLite. Restore PostgreSQL with pg_restore." -}}
+{{- end -}}
+{{- if gt (int .replicas) 0 -}}
+{{- fail "Quorate must not run during a restore. Set replicas: 0, or clear restore.backup if the restore is done." -}}
+{{- end -}}
+{{- if not (and .restore.storage .restore.publicKeys) -}}
+{{- fail "A restore needs restore.storage, and the lines of `quorate audit key list` in restore.publicKeys." -}}
+{{- end -}}
+{{- end -}}
+
 {{- if .restoreTests.tests -}}
 {{- if not $config.storage -}}
 {{- fail "Restore tests cannot read Quorate's volume. Add a [[storage]] block to config, and store the snapshots there." -}}

@@ -39,9 +39,51 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{ include "quorate.name" . }}.{{ .Release.Namespace }}.svc:{{ .Values.service.port }}
 {{- end }}
 
-{{/* What the pods of the server and of restore tests have in common. */}}
+{{- define "quorate.image" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+{{- end }}
+
+{{- define "quorate.files" -}}
+quorate.toml: {{ quote .Values.config }}
+chart.toml: |
+  [server]
+  data_dir = "/var/lib/quorate"
+  {{- with .Values.externalUrl }}
+  external_url = {{ quote . }}
+  {{- end }}
+  {{- if .Values.tls.secretName }}
+
+  [server.tls]
+  cert_file = "/run/quorate/tls/tls.crt"
+  key_file = "/run/quorate/tls/tls.key"
+  {{- end }}
+  {{- if .Values.database.secretName }}
+
+  [database]
+  url_file = "/run/quorate/database/url"
+  {{- end }}
+{{- end }}
+
+{{- define "quorate.env" -}}
+# The image sets this variable, which would override a key in a file.
+- name: QUORATE_SERVER__LISTEN
+  value: "{{ .Values.listenAddress }}:7878"
+# Not an emptyDir, because `kubectl drain` refuses to evict a pod that has one.
+- name: TMPDIR
+  value: /var/lib/quorate
+# With these two, Quorate gives advice for Helm and kubectl, and recognizes its own eviction.
+- name: QUORATE_NAMESPACE
+  valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+- name: QUORATE_POD
+  valueFrom: {fieldRef: {fieldPath: metadata.name}}
+{{- with .Values.extraEnv }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{/* What all pods have in common. */}}
 {{- define "quorate.pod" -}}
-serviceAccountName: {{ include "quorate.name" . }}
 enableServiceLinks: false
 securityContext: {{ toJson .Values.podSecurityContext }}
 {{- with .Values.image.pullSecrets }}
@@ -70,10 +112,11 @@ tolerations: {{ toJson . }}
 {{- end }}
 {{- end }}
 
+{{/* The ConfigMap with this name. */}}
 {{- define "quorate.configVolume" -}}
 - name: config
   configMap:
-    name: {{ include "quorate.name" . }}
+    name: {{ . }}
     items:
       - {key: quorate.toml, path: quorate.toml}
       - {key: chart.toml, path: quorate.d/chart.toml}
@@ -89,4 +132,31 @@ tolerations: {{ toJson . }}
     items:
       - {key: {{ quote .key }}, path: {{ .path }}}
     {{- end }}
+{{- end }}
+
+{{/* What both eviction webhooks have in common. */}}
+{{- define "quorate.webhook" -}}
+clientConfig:
+  {{- if .Values.tls.secretName }}
+  service:
+    name: {{ include "quorate.name" . }}
+    namespace: {{ .Release.Namespace | quote }}
+    port: {{ .Values.service.port }}
+    path: /api/v1/kubernetes/eviction
+  {{- else }}
+  url: {{ trimSuffix "/" .Values.externalUrl }}/api/v1/kubernetes/eviction
+  {{- end }}
+  {{- with .Values.evictionWebhook.caBundle }}
+  caBundle: {{ b64enc . }}
+  {{- end }}
+rules:
+  - apiGroups: [""]
+    apiVersions: [v1]
+    operations: [CREATE]
+    resources: [pods/eviction]
+    scope: Namespaced
+admissionReviewVersions: [v1]
+# An allowed eviction starts a maintenance.
+sideEffects: NoneOnDryRun
+timeoutSeconds: 10
 {{- end }}

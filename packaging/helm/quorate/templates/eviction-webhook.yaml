@@ -1,5 +1,6 @@
 {{- $webhook := .Values.evictionWebhook -}}
 {{- if $webhook.enabled -}}
+{{- $isQuorate := printf "request.namespace == '%s' && request.name.matches('^%s-[0-9]+$')" .Release.Namespace (include "quorate.name" .) -}}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -10,25 +11,7 @@ metadata:
   {{- end }}
 webhooks:
   - name: eviction.{{ include "quorate.name" . }}.{{ .Release.Namespace }}.svc
-    clientConfig:
-      {{- if .Values.tls.secretName }}
-      service:
-        name: {{ include "quorate.name" . }}
-        namespace: {{ .Release.Namespace | quote }}
-        port: {{ .Values.service.port }}
-        path: /api/v1/kubernetes/eviction
-      {{- else }}
-      url: {{ trimSuffix "/" .Values.externalUrl }}/api/v1/kubernetes/eviction
-      {{- end }}
-      {{- with $webhook.caBundle }}
-      caBundle: {{ b64enc . }}
-      {{- end }}
-    rules:
-      - apiGroups: [""]
-        apiVersions: [v1]
-        operations: [CREATE]
-        resources: [pods/eviction]
-        scope: Namespaced
+    {{- include "quorate.webhook" . | nindent 4 }}
     namespaceSelector:
       matchExpressions:
         - {key: kubernetes.io/metadata.name, operator: In, values: {{ toJson $webhook.namespaces }}}
@@ -36,12 +19,13 @@ webhooks:
     # of the eviction, not those of the pod.
     matchConditions:
       - name: not-quorate
-        expression: >-
-          request.namespace != '{{ .Release.Namespace }}' ||
-          !request.name.matches('^{{ include "quorate.name" . }}-[0-9]+$')
+        expression: "!({{ $isQuorate }})"
     failurePolicy: {{ $webhook.failurePolicy }}
-    admissionReviewVersions: [v1]
-    # An allowed eviction starts a maintenance.
-    sideEffects: NoneOnDryRun
-    timeoutSeconds: 10
+  # A running Quorate delays its own eviction, so that members are evicted first.
+  - name: own-eviction.{{ include "quorate.name" . }}.{{ .Release.Namespace }}.svc
+    {{- include "quorate.webhook" . | nindent 4 }}
+    matchConditions:
+      - name: quorate
+        expression: {{ quote $isQuorate }}
+    failurePolicy: Ignore
 {{- end }}

@@ -24,6 +24,7 @@ spec:
             app.kubernetes.io/component: restore-test
         spec:
           {{- include "quorate.pod" $ | nindent 10 }}
+          serviceAccountName: {{ include "quorate.name" $ }}
           restartPolicy: Never
           containers:
             - name: restore-test
@@ -70,7 +71,7 @@ spec:
                   readOnly: true
                 {{- end }}
           volumes:
-            {{- include "quorate.configVolume" $ | nindent 12 }}
+            {{- include "quorate.configVolume" (include "quorate.name" $) | nindent 12 }}
             - name: tmp
               emptyDir:
                 sizeLimit: {{ $all.workSize }}

@@ -1,5 +1,8 @@
 {{- $hasStandby := gt (int .Values.replicas) 1 -}}
 {{- $scheme := include "quorate.scheme" . | upper -}}
+{{- /* Quorate reloads these sections by itself. Only the others need a new pod. */ -}}
+{{- $readAtStart := omit (fromToml .Values.config) "approvals" "backup" "clusters" "hosts" "notify" "polling" "snapshots" "storage" -}}
+{{- $added := get (include "quorate.files" . | fromYaml) "chart.toml" -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -19,12 +22,13 @@ spec:
     metadata:
       labels: {{- merge (include "quorate.serverLabels" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
-        checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum | quote }}
+        checksum/config: {{ list $readAtStart $added | toJson | sha256sum | quote }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
+      serviceAccountName: {{ include "quorate.name" . }}
       automountServiceAccountToken: {{ .Values.serviceAccount.automountToken }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ quote . }}
@@ -41,19 +45,9 @@ spec:
       {{- end }}
       containers:
         - name: quorate
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "quorate.image" . | nindent 10 }}
           args: [serve, --config, /etc/quorate/quorate.toml, --log-format, {{ .Values.logFormat }}]
-          env:
-            # The image sets this variable, which would override a key in a file.
-            - name: QUORATE_SERVER__LISTEN
-              value: "{{ .Values.listenAddress }}:7878"
-            # Not an emptyDir, because `kubectl drain` refuses to evict a pod that has one.
-            - name: TMPDIR
-              value: /var/lib/quorate
-            {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+          env: {{- include "quorate.env" . | nindent 12 }}
           ports:
             - name: web
               containerPort: 7878
@@ -99,7 +93,7 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
-        {{- include "quorate.configVolume" . | nindent 8 }}
+        {{- include "quorate.configVolume" (include "quorate.name" .) | nindent 8 }}
         {{- if not .Values.persistence.enabled }}
         - name: data
           emptyDir: {}

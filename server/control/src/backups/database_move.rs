@@ -11,6 +11,7 @@ use std::{
 use quorate_audit_log::{AUDIT_FILE, Draft, STATE_FILES, verify_connected_log, verify_log};
 use quorate_audit_verify::{report::Report, verify::TrustedInputs};
 use quorate_database::{Postgres, SharedDatabase, StateFiles, cause, private_directory, sqlite};
+use quorate_domain::text::Platform;
 use quorate_model::audit::AuditAction;
 
 use crate::{
@@ -91,7 +92,7 @@ async fn prepare(directory: &Path, postgres: &Postgres) -> Result<File> {
     let lock = database::lock(directory).map_err(|error| match error {
         ControlError::AlreadyRunning { .. } => ControlError::invalid(
             format!("Quorate is running in {shown}"),
-            "Stop it first: sudo systemctl stop quorate",
+            format!("Stop it first: {}", Platform::current().stop()),
         ),
         other => other,
     })?;

@@ -10,6 +10,7 @@ use std::{
 use quorate_audit_log::{AUDIT_FILE, Draft, mark_restored, verify_log};
 use quorate_audit_verify::{note::VerifierKey, report::Report, verify::TrustedInputs};
 use quorate_database::{Schema, private_directory, query_scalar, sqlite};
+use quorate_domain::text::Platform;
 use quorate_model::{
     Timestamp,
     audit::{AuditAction, EntryKind, Outcome},
@@ -65,7 +66,7 @@ impl Restore {
         let lock = database::lock(directory).map_err(|error| match error {
             ControlError::AlreadyRunning { .. } => ControlError::invalid(
                 error.to_string(),
-                "Stop Quorate first: sudo systemctl stop quorate",
+                format!("Stop Quorate first: {}", Platform::current().stop()),
             ),
             other => other,
         })?;

@@ -3,10 +3,8 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use ipnet::IpNet;
+use quorate_domain::text::Platform;
 use quorate_model::{Kind, Member, Observation};
-
-/// Quorate reads its configuration once.
-const RELOAD: &str = "Then run `sudo quorate reload`.";
 
 /// One entry of `join_allowed`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -117,7 +115,8 @@ impl JoinRule {
 
     /// Why the rule does not allow an address of its own shape, and what to change.
     fn conflict(&self, address: &Address) -> Option<String> {
-        let add = format!("add \"{address}\" to `join_allowed`. {RELOAD}");
+        let apply = Platform::current().apply_configuration();
+        let add = format!("add \"{address}\" to `join_allowed`. Then {apply}.");
         let scheme = self.scheme.as_deref();
         let difference = self.difference(address);
         let limit = match difference {
@@ -137,7 +136,7 @@ impl JoinRule {
         if difference.port && !difference.scheme && matches!(self.port, Port::Default(_)) {
             let corrected = self.with(scheme, address.port);
             return Some(format!(
-                "The rule {text} allows only {limit}. Change it to {corrected}. {RELOAD}"
+                "The rule {text} allows only {limit}. Change it to {corrected}. Then {apply}."
             ));
         }
         Some(format!(
@@ -257,7 +256,8 @@ pub(crate) fn correction(text: &str, rules: &[JoinRule]) -> String {
     };
     let Some(rule) = rules.iter().min_by_key(distance) else {
         return format!(
-            "`join_allowed` of this cluster is empty. Add \"{address}\" or its network. {RELOAD}"
+            "`join_allowed` of this cluster is empty. Add \"{address}\" or its network. Then {}.",
+            Platform::current().apply_configuration()
         );
     };
     let shaped = address.shaped_like(rule);

@@ -13,7 +13,7 @@ use std::{
 };
 
 pub use method::{TokenLogin, TokenLoginMethod};
-use quorate_domain::text::duration;
+use quorate_domain::text::{Platform, duration};
 use quorate_driver_api::Diagnosis;
 use quorate_model::Note;
 pub(super) use session::Session;
@@ -176,7 +176,7 @@ impl Session {
         let (why, hint) = match failure {
             Failure::Unreadable(why) => (
                 why,
-                "Write the credential to this file, and let Quorate's user read it.".to_owned(),
+                Platform::current().provide_file("Write the credential to this file, and let Quorate's user read it.").to_owned(),
             ),
             Failure::Rejected(why) => (why, self.login.rejection_hint()),
             Failure::Error(why) => (

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_domain::text::quoted;
+use quorate_domain::text::{POD_MOUNT_FOLDER, Platform, quoted};
 use rustix::{
     fs::{Access, AtFlags, CWD, StatVfsMountFlags, accessat, statvfs},
     process::{getegid, geteuid},
@@ -122,6 +122,9 @@ pub fn unwritable(key: &str, path: &Path, is_in_unit: bool) -> Option<CheckLine>
     let error = test_writing(path).err()?;
     let text = format!("Cannot write to {}: {error}.", path.display());
     let mut line = CheckLine::new(CheckMark::Failure, key, text);
+    if Platform::current().is_pod() {
+        return Some(line.with_hint(Some(POD_MOUNT_FOLDER)));
+    }
     let is_visible = path.exists();
     if let Some(folder) = hidden_by(path).filter(|_| is_in_unit && !is_visible) {
         let hint = format!("The unit hides {folder}. Use another folder, for example in /srv.");

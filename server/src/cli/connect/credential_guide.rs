@@ -197,6 +197,30 @@ impl CredentialGuide {
         }
     }
 
+    /// For Quorate in a pod. The earlier steps have created the files whose paths are relative.
+    pub fn move_files_to_secret(&mut self, namespace: &str, cluster: &str) {
+        let first = GuideStep {
+            text: "Run the next commands on your own machine. Replace addresses and paths that exist only in the pod.".to_owned(),
+            command: None,
+        };
+        self.steps.insert(0, first);
+        let secret = format!("quorate-{}", cluster.to_lowercase().replace('_', "-"));
+        let mut sources = Vec::new();
+        for (key, file) in &mut self.keys {
+            if key.ends_with("_file") && !file.starts_with('/') {
+                sources.push(format!("--from-file={}", quoted(file)));
+                *file = format!("/run/secrets/{secret}/{file}");
+            }
+        }
+        if !sources.is_empty() {
+            let sources = sources.join(" ");
+            self.add_step(
+                format!("Put the files into a Secret. Then delete them, add {secret} to the Helm value `secrets`, and run `helm upgrade`:"),
+                Some(format!("kubectl -n {namespace} create secret generic {secret} {sources}")),
+            );
+        }
+    }
+
     fn use_file(&mut self, context: &GuideContext<'_>, key: &'static str) {
         self.keys.push((key, context.file(key)));
     }
@@ -352,6 +376,25 @@ mod tests {
         assert!(page.contains(&format!("```hcl\n{OPENBAO_POLICY}```")));
         assert!(commands[0].contains(OPENBAO_POLICY));
         assert!(page.contains(&commands[1]), "{}", commands[1]);
+    }
+
+    #[test]
+    fn shipped_policy_is_the_printed_one() {
+        let shipped = include_str!("../../../../packaging/kubernetes/openbao-policy.hcl");
+        assert_eq!(shipped, OPENBAO_POLICY);
+    }
+
+    #[test]
+    fn new_files_of_a_pod_go_into_a_secret() {
+        let mut guide = CredentialGuide::default();
+        guide.keys.push(("token_file", "eu_1.token".to_owned()));
+        guide.keys.push(("jwt_file", "/run/jwt".to_owned()));
+        guide.move_files_to_secret("tools", "eu_1");
+        assert_eq!(
+            guide.steps[1].command.as_deref(),
+            Some("kubectl -n tools create secret generic quorate-eu-1 --from-file=eu_1.token")
+        );
+        assert_eq!(guide.keys[0].1, "/run/secrets/quorate-eu-1/eu_1.token");
     }
 
     #[test]

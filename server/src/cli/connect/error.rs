@@ -3,6 +3,7 @@
 use std::io;
 
 use quorate_ctl::{Exit, output};
+use quorate_domain::text::Platform;
 use serde::Serialize;
 
 use super::credential_guide::GuideStep;
@@ -42,7 +43,13 @@ impl ConnectFailure {
     }
 
     pub fn next(mut self, command: String) -> Self {
-        self.next_command = Some(command);
+        let platform = Platform::current();
+        // On a machine, the command has sudo only if this one had.
+        self.next_command = Some(if platform.is_pod() {
+            format!("{}{command}", platform.command_prefix())
+        } else {
+            command
+        });
         self
     }
 
@@ -59,7 +66,7 @@ impl ConnectFailure {
             io::ErrorKind::PermissionDenied => "Run this command with sudo.",
             _ => "Check the path, and that the command which created the file has succeeded.",
         };
-        Self::new(Exit::Usage, "unreadable-file", text).hint(hint)
+        Self::new(Exit::Usage, "unreadable-file", text).hint(Platform::current().provide_file(hint))
     }
 
     /// Commands are not indented, so that a pasted here-document ends.

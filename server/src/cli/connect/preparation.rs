@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use quorate_ctl::Exit;
-use quorate_domain::text::quoted;
+use quorate_domain::text::{Platform, quoted};
 use quorate_drivers::{http::address_of, recognition::RecognizedBackend};
 use quorate_model::Kind;
 use url::Url;
@@ -35,6 +35,8 @@ impl<'a> Preparation<'a> {
     ) -> Result<Self, ConnectFailure> {
         block::require_valid_name(name)?;
         let folder = match installation {
+            // The user creates them outside the pod, and puts them into a Secret.
+            _ if Platform::current().is_pod() => PathBuf::new(),
             Some(installation) => installation.folder().to_owned(),
             None => std::env::current_dir().map_err(anyhow::Error::from)?,
         };
@@ -166,6 +168,9 @@ impl<'a> Preparation<'a> {
 
     /// The next command has the name, because the new files are named after it.
     fn with_guide(&self, error: ConnectFailure, mut guide: CredentialGuide) -> ConnectFailure {
+        if let Platform::Pod { namespace, .. } = Platform::current() {
+            guide.move_files_to_secret(namespace, self.name);
+        }
         guide.keys.insert(0, ("name", self.name.to_owned()));
         let next = self.options.command(&self.address, &guide.keys);
         error.steps(guide.steps).next(next)

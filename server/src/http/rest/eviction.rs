@@ -1,12 +1,13 @@
 //! The admission webhook of Kubernetes: a pod may be evicted once its members are in maintenance.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_api::{
     AdmissionRequest, AdmissionReviewResponse, StartMaintenanceRequest, endpoints::ReviewEviction,
 };
 use quorate_control::{ControlError, Operator};
-use quorate_model::{Expect, Level, MaintenanceEnd, MaintenanceRequest, MaintenanceTarget};
+use quorate_domain::text::Platform;
+use quorate_model::{Expect, Level, MaintenanceRequest, MaintenanceTarget};
 use tokio::sync::watch;
 
 use super::call::{RestCall, RestResult, json};
@@ -26,6 +27,8 @@ const UNDECIDED: &str = "Quorate is still checking whether this pod may stop.";
 const UNCHECKED: &str =
     "Quorate does not check evictions of pods in which it knows no member, and has allowed one.";
 const OUTDATED: &str = "The cluster has changed since Quorate checked this pod.";
+const MEMBERS_FIRST: &str =
+    "Quorate keeps its own pod for a minute, to check the evictions of members first.";
 
 fn maintenance_for(eviction: &AdmissionRequest) -> MaintenanceRequest {
     let namespace = eviction.namespace.clone();
@@ -75,16 +78,34 @@ async fn decide(
     operator: &Operator,
     eviction: &AdmissionRequest,
 ) -> Result<Allowed, String> {
+    if let Platform::Pod { namespace, name } = Platform::current()
+        && *namespace == eviction.namespace
+        && without_number(name) == without_number(&eviction.name)
+    {
+        let is_standby = *name != eviction.name;
+        return if is_standby
+            || eviction.is_dry_run()
+            || console.evictions.ask_to_leave(Instant::now())
+        {
+            Ok(Allowed::MayStop)
+        } else {
+            Err(MEMBERS_FIRST.to_owned())
+        };
+    }
     let maintenance = &console.control.maintenance;
     let request = maintenance_for(eviction);
-    let preview = match maintenance
-        .preview(operator, &request.target, request.expect)
+    // No preview yet: with a dead member it can take all the time, and the drain would never get the reason.
+    match maintenance
+        .resolve(operator, &request.target, request.expect)
         .await
     {
+        Ok(_) => {}
         Err(ControlError::NotFound { .. }) => return Ok(Allowed::NoKnownMember),
-        other => Box::new(other.map_err(denial)?),
-    };
+        Err(error) => return Err(denial(error)),
+    }
     if eviction.is_dry_run() {
+        let preview = maintenance.preview(operator, &request.target, request.expect);
+        let preview = Box::new(preview.await.map_err(denial)?);
         return if preview.ready {
             Ok(Allowed::MayStop)
         } else {
@@ -112,6 +133,10 @@ async fn decide(
     }
 }
 
+fn without_number(pod: &str) -> &str {
+    pod.trim_end_matches(|letter: char| letter.is_ascii_digit())
+}
+
 /// Starts the maintenance in a task of its own, which outlives the request.
 fn begin(
     console: Console,
@@ -123,35 +148,12 @@ fn begin(
     let own = attempt.clone();
     tokio::spawn(async move {
         let maintenance = &console.control.maintenance;
-        let earlier = maintenance.open(&operator);
-        let granted = grant(&console, &operator, &request).await.map_err(denial);
-        sender.send_replace(Some(granted.clone()));
+        let granted = maintenance.start(&operator, &request).await;
+        sender.send_replace(Some(granted.map(|open| open.id).map_err(denial)));
         tokio::time::sleep(KEPT_FOR).await;
-        // No eviction was allowed, so the restart that would end the maintenance never comes.
-        if console.evictions.take(&key, &own)
-            && let Ok(id) = granted
-            && earlier.iter().all(|open| open.id != id)
-        {
-            let end = maintenance.end(&operator, &id, MaintenanceEnd::CONFIRM);
-            if let Err(error) = end.await {
-                tracing::warn!(id, "cannot end the maintenance of a pod: {error}");
-            }
-        }
+        console.evictions.take(&key, &own);
     });
     attempt
-}
-
-/// Kubernetes does not report when the pod is back, so the proof of its restart ends the maintenance.
-async fn grant(
-    console: &Console,
-    operator: &Operator,
-    request: &MaintenanceRequest,
-) -> Result<String, ControlError> {
-    let maintenance = &console.control.maintenance;
-    let id = maintenance.start(operator, request).await?.id;
-    let how = MaintenanceEnd::default();
-    maintenance.end(operator, &id, how).await?;
-    Ok(id)
 }
 
 /// The message that `kubectl drain` prints.

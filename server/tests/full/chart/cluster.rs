@@ -14,9 +14,12 @@ use tempfile::TempDir;
 
 pub const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
 const PAGE: &str = include_str!("../../../../docs/kubernetes.md");
-/// `kubectl exec POD -- quorate …` needs a kubelet.
+/// `kubectl -n NAMESPACE exec POD -- quorate …` and the hook of an upgrade need a kubelet.
 const EXEC: &str = r#"kubectl() {
-    if [ "$1" = exec ]; then quorate "${@:5}" --config "pods/$2/etc/quorate/quorate.toml"; else command kubectl "$@"; fi
+    if [ "$3" = exec ]; then quorate "${@:7}" --config "pods/$4/etc/quorate/quorate.toml"; else command kubectl "$@"; fi
+}
+helm() {
+    if [ "$3" = upgrade ]; then command helm "$@" --no-hooks; else command helm "$@"; fi
 }"#;
 
 /// The code blocks of the page in this language.
@@ -43,12 +46,15 @@ impl Shell {
         symlink(QUORATE, shell.path("bin/quorate")).unwrap();
         symlink(tools::path("helm"), shell.path("bin/helm")).unwrap();
         symlink(tools::path("kubectl"), shell.path("bin/kubectl")).unwrap();
-        for block in blocks("yaml") {
-            if let Some(name) = block.lines().next().unwrap().strip_prefix("# ") {
-                shell.write(name, block);
-            }
+        for rest in PAGE.split("\ncat > ").skip(1) {
+            let (name, rest) = rest.split_once(" <<'EOF'\n").unwrap();
+            shell.write(name, rest.split_once("EOF\n").unwrap().0);
         }
-        shell.write("vault-eu.token", "token-of-the-cluster");
+        shell.write("values.yaml", include_str!("values.yaml"));
+        shell.write(
+            "webhook.yaml",
+            "evictionWebhook: {enabled: true, namespaces: [openbao]}",
+        );
         shell.write("everything.yaml", include_str!("everything.yaml"));
         shell
     }
@@ -131,7 +137,12 @@ impl Kubernetes {
             "--leader-elect=false".to_owned(),
             "--secure-port=0".to_owned(),
         ]);
-        shell.follow("pod-security.kubernetes.io/enforce=restricted");
+        shell.run(
+            "kubectl create namespace openbao
+             kubectl label namespace openbao pod-security.kubernetes.io/enforce=restricted
+             kubectl config set-context --current --namespace openbao
+             kubectl create secret generic openbao --from-literal=token=unused",
+        );
         Self {
             shell,
             _controllers: controllers,

@@ -1,7 +1,7 @@
 # What the page's examples leave at the default, on top of values.yaml and standby.yaml.
 image: {tag: 0.1.0-1, pullPolicy: Always, pullSecrets: [registry]}
 externalUrl: https://tools.example.com:8443/quorate/
-secrets: [vault-eu, with.dots]
+secrets: [openbao, with.dots]
 database: {key: uri}
 tls: {secretName: quorate-tls, caKey: ca.crt}
 persistence: {size: 1Gi, storageClassName: fast}
@@ -15,12 +15,13 @@ evictionWebhook:
   failurePolicy: Ignore
   caBundle: not checked before the first call
   annotations: {example.com/owner: platform}
+networkPolicy: {enabled: true, from: [{ipBlock: {cidr: 10.0.0.0/24}}]}
 restoreTests:
   publicKeys: [first, second]
   token: {secretName: reports, key: maintainer}
   timeZone: Europe/Berlin
   tests:
-    - {cluster: vault-eu, image: bao, program: bao, secrets: [backups, age], options: [--json], schedule: "@weekly"}
+    - {cluster: openbao, image: bao, program: bao, secrets: [backups, age], options: [--json], schedule: "@weekly"}
     - {cluster: A_very_long_name_of_a_cluster_that_differs_at_its_end_1, image: etcd, program: etcd}
     - {cluster: A_very_long_name_of_a_cluster_that_differs_at_its_end_2, image: etcd, program: etcd}
 serviceAccount: {tokensFor: [prod, test], automountToken: true, annotations: {example.com/role: backups}}

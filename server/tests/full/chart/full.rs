@@ -10,9 +10,11 @@ use super::{
 };
 
 const CHART: &str = "packaging/helm/quorate";
-const UPGRADE: &str = "helm upgrade quorate packaging/helm/quorate --reset-then-reuse-values";
+const UPGRADE: &str =
+    "helm -n openbao upgrade quorate packaging/helm/quorate --reset-then-reuse-values";
+const ADD_USER: &str = "kubectl -n openbao exec quorate-0 -- quorate user add admin --role admin";
 const VARIANTS: [&str; 5] = [
-    "--set image.repository=quorate",
+    "-f packaging/kubernetes/openbao-values.yaml -f network.yaml",
     "-f values.yaml -f webhook.yaml -f restore-tests.yaml --set 'restoreTests.publicKeys={key}'",
     "-f values.yaml -f standby.yaml",
     "-f values.yaml -f standby.yaml --set persistence.enabled=false,replicas=1",
@@ -20,7 +22,23 @@ const VARIANTS: [&str; 5] = [
 ];
 
 /// Options in addition to the page's `values.yaml`, and a part of the error.
-const INVALID: [(&str, &str); 16] = [
+const INVALID: [(&str, &str); 20] = [
+    (
+        "--set networkPolicy.enabled=true",
+        "networkPolicy.from is empty",
+    ),
+    (
+        "--set serviceMonitor.enabled=true",
+        "serviceMonitor.token.secretName is missing",
+    ),
+    (
+        "--set restore.backup=latest",
+        "must not run during a restore",
+    ),
+    (
+        "--set restore.backup=latest,replicas=0",
+        "restore.publicKeys",
+    ),
     ("--set image.repository=", "image.repository is missing"),
     ("--set replicas=2", "Two instances need PostgreSQL"),
     ("-f standby.yaml --set replicas=3", "/replicas"),
@@ -76,6 +94,36 @@ fn each_cluster_gets_a_token_with_its_own_audience() {
 }
 
 #[test]
+fn only_keys_that_need_a_restart_change_the_pod() {
+    let shell = Shell::open();
+    let render = |option: &str| {
+        shell.run(&format!(
+            "helm template {CHART} --show-only templates/statefulset.yaml --set '{option}'"
+        ))
+    };
+    let plain = render("config=");
+    assert_eq!(plain, render("config=[[clusters]]"));
+    assert_ne!(plain, render("config=read_only=true"));
+    assert_ne!(plain, render("externalUrl=https://a"));
+}
+
+#[test]
+fn service_monitor_has_the_token_and_the_authority() {
+    let rendered = Shell::open().run(&format!(
+        "helm template quorate {CHART} -n tools --show-only templates/servicemonitor.yaml \
+         --set serviceMonitor.enabled=true,serviceMonitor.token.secretName=a,tls.secretName=b,tls.caKey=c"
+    ));
+    for part in [
+        "scheme: https",
+        "serverName: quorate.tools.svc",
+        r#"credentials: {name: "a", key: "token"}"#,
+        r#"secret: {name: "b", key: "c"}"#,
+    ] {
+        assert!(rendered.contains(part), "{part}: {rendered}");
+    }
+}
+
+#[test]
 fn chart_has_the_version_of_the_program() {
     let chart = Shell::open().run(&format!("helm show chart {CHART}"));
     for key in ["version", "appVersion"] {
@@ -90,7 +138,7 @@ async fn api_server_accepts_every_variant() {
     let shell = &kubernetes.shell;
     // A workload with pods that are not "restricted" gets only a warning.
     shell.run(
-        "kubectl label namespace quorate pod-security.kubernetes.io/warn=restricted --overwrite",
+        "kubectl label namespace openbao pod-security.kubernetes.io/warn=restricted --overwrite",
     );
     for (number, options) in VARIANTS.iter().enumerate() {
         shell.run(&format!("helm lint --strict {CHART} {options}"));
@@ -118,14 +166,14 @@ async fn api_server_accepts_every_variant() {
 async fn one_instance_is_upgraded_and_gets_restore_test_results() {
     let kubernetes = Kubernetes::start().await;
     let shell = &kubernetes.shell;
-    shell.follow("--values values.yaml\n");
+    shell.run(&format!("helm install quorate {CHART} -f values.yaml"));
     let mut pod = Pod::start(shell, &shell.get("pod/quorate-0").await, None).await;
     for probe in ["startupProbe", "livenessProbe", "readinessProbe"] {
         pod.wait_for(probe).await;
     }
-    let link = shell.follow("user add");
+    let link = shell.run(ADD_USER);
     assert!(link.contains("https://quorate.example.com/sign-in/link/"));
-    shell.follow("token create");
+    shell.follow("token create restore-tests");
 
     // Adds TLS, a base path, and a storage that needs no network. The pod is replaced although it is not ready.
     kubernetes.issue_certificate();
@@ -156,7 +204,7 @@ async fn one_instance_is_upgraded_and_gets_restore_test_results() {
     let log = test.process.log();
     assert!(log.contains("failed: There is no such snapshot"), "{log}");
     let entries = shell.run(
-        "kubectl exec quorate-0 -- quorate audit export --format jsonl --out log.jsonl; cat log.jsonl",
+        "kubectl -n openbao exec quorate-0 -- quorate audit export --format jsonl --out log.jsonl; cat log.jsonl",
     );
     assert!(entries.contains("\"restore_test\""), "{log}");
 }
@@ -183,8 +231,8 @@ async fn drain_and_upgrade_complete_with_a_standby() {
     let metrics = standby.get("livenessProbe", "/metrics").await.unwrap();
     let metrics = metrics.text().await.unwrap();
     assert!(metrics.contains("\nquorate_active 0\n"), "{metrics}");
-    shell.follow("user add");
-    shell.run("kubectl exec quorate-1 -- quorate audit key list | cmp - keys.txt");
+    shell.run(ADD_USER);
+    shell.run("kubectl -n openbao exec quorate-1 -- quorate audit key list | cmp - keys.txt");
 
     report_running(shell, &active.name, "10.0.0.1", "True");
     report_running(shell, &standby.name, "10.0.0.2", "False");
@@ -192,13 +240,10 @@ async fn drain_and_upgrade_complete_with_a_standby() {
     wait_for_endpoints(shell, "quorate-instances", &["quorate-0", "quorate-1"]).await;
 
     // The API server cannot reach this Quorate, so the webhook refuses all that it covers.
-    shell.follow("--values webhook.yaml");
-    shell.run(&format!(
-        "{UPGRADE} --set 'evictionWebhook.namespaces={{quorate}}'"
-    ));
+    shell.run(&format!("{UPGRADE} -f webhook.yaml"));
     let eviction = json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": "member-0" } });
     let evict = format!(
-        "kubectl create --raw /api/v1/namespaces/quorate/pods/member-0/eviction --filename - <<< '{eviction}'"
+        "kubectl create --raw /api/v1/namespaces/openbao/pods/member-0/eviction --filename - <<< '{eviction}'"
     );
     wait::for_some("the webhook refuses an eviction", 60, async || {
         let error = shell.try_run(&evict).err()?;
@@ -216,7 +261,7 @@ async fn drain_and_upgrade_complete_with_a_standby() {
     let is_observed =
         |object: &Value| object["status"]["observedGeneration"] == object["metadata"]["generation"];
     shell.wait_for("statefulset/quorate", is_observed).await;
-    remove_pod_during(shell, "quorate-1", commands_with("kubectl delete pod"));
+    remove_pod_during(shell, "quorate-1", commands_with("delete pod --selector"));
     for name in ["pod/quorate-0", "pod/quorate-1"] {
         shell.wait_for(name, is_upgraded).await;
     }

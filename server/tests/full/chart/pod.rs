@@ -60,9 +60,12 @@ impl Pod {
         let mut variables = Vec::new();
         for variable in list(&container["env"]) {
             let source = &variable["valueFrom"]["secretKeyRef"];
-            let value = match variable["value"].as_str() {
+            let field = variable["valueFrom"]["fieldRef"]["fieldPath"].as_str();
+            let field =
+                field.map(|path| text(&pod["metadata"][path.trim_start_matches("metadata.")]));
+            let value = match variable["value"].as_str().or(field) {
                 Some(value) => relocate(value, &root)
-                    .replace("quorate.quorate.svc:7878", &service)
+                    .replace("quorate.openbao.svc:7878", &service)
                     .replace(&listener, &format!(":{port}")),
                 None => {
                     let secret = shell

@@ -53,9 +53,17 @@ impl Kubernetes {
         let address = program.address.strip_prefix("http://").unwrap();
         let tls = Relay::by_tls(address.parse().unwrap()).await;
         let host = format!("127.0.0.1:{}", tls.port);
-        let changes = [("quorate.example.com", &*host), ("qt_REPLACE_ME", token)];
+        let token_file = program.path("quorate.token");
+        fs::write(&token_file, token).unwrap();
+        let changes = [
+            ("quorate.example.com", &*host),
+            ("/etc/kubernetes/pki/quorate.token", &*token_file),
+        ];
         let kubeconfig = install(program, "admission-kubeconfig.yaml", &changes);
-        let changes = [("/etc/kubernetes/admission-kubeconfig.yaml", &*kubeconfig)];
+        let changes = [(
+            "/etc/kubernetes/pki/admission-kubeconfig.yaml",
+            &*kubeconfig,
+        )];
         let admission = install(program, "admission-configuration.yaml", &changes);
         let mut plane = ControlPlane::start().await;
         plane.api_server_options = vec![format!("--admission-control-config-file={admission}")];

@@ -29,7 +29,9 @@ use crate::{
 mod proof;
 mod target;
 
-pub use proof::{Sighting, begin_proof, is_reboot_reported, observe, presence, release};
+pub use proof::{
+    Sighting, begin_proof, is_eviction_abandoned, is_reboot_reported, observe, presence, release,
+};
 pub use target::{Coverage, Uncounted, coverage, host_of, member_zones};
 
 /// A stop of members of one cluster.

@@ -3,7 +3,7 @@
 use quorate_model::{Action, Kind, NextStep, Statement, Timestamp};
 
 use super::say;
-use crate::text::{duration, listed};
+use crate::text::{Platform, duration, listed};
 
 /// `sources`: names of members, or addresses.
 #[must_use]
@@ -122,7 +122,7 @@ pub fn credential_unreadable(why: &str, has_earlier: bool) -> Statement {
     };
     say(
         format!("{effect}: {why}."),
-        "Correct the file, and make it readable for the user that runs Quorate. Quorate loads it within seconds.",
+        Platform::current().provide_file("Correct the file, and make it readable for the user that runs Quorate. Quorate loads it within seconds."),
     )
 }
 
@@ -141,7 +141,10 @@ pub fn two_clusters(addresses: &[String]) -> Statement {
 pub fn registered_twice() -> Statement {
     say(
         "This cluster is also registered under another name. Changes under both names at once could cost the quorum.",
-        "Keep one [[clusters]] entry for it, or set read_only = true in the others, and run `sudo quorate reload`. Quorate's log has the names.",
+        &format!(
+            "Keep one [[clusters]] entry for it, or set read_only = true in the others, and {}. Quorate's log has the names.",
+            Platform::current().apply_configuration()
+        ),
     )
 }
 

@@ -2,7 +2,7 @@
 
 use quorate_model::{ClusterName, NextStep, RestoreFailure, RestoreLevel, RestoreTest, Statement};
 
-use crate::text::{duration, quoted};
+use crate::text::{POD_RESTORE_TEST, POD_RESTORE_TESTS, Platform, duration, quoted};
 
 #[must_use]
 pub fn restore_test_failed(failure: RestoreFailure, next_steps: Vec<NextStep>) -> Statement {
@@ -49,6 +49,9 @@ pub fn read_restore_test(report: &str) -> NextStep {
 
 #[must_use]
 pub fn run_restore_test(cluster: &ClusterName) -> NextStep {
+    if Platform::current().is_pod() {
+        return NextStep::manual(POD_RESTORE_TEST);
+    }
     NextStep::command(
         format!(
             "Test the newest snapshot on Quorate's machine. The unit needs its settings in \
@@ -61,6 +64,9 @@ pub fn run_restore_test(cluster: &ClusterName) -> NextStep {
 
 #[must_use]
 pub fn enable_restore_tests(cluster: &ClusterName) -> NextStep {
+    if Platform::current().is_pod() {
+        return NextStep::manual(POD_RESTORE_TESTS);
+    }
     NextStep::command(
         "Repeat the test with a timer.",
         format!("sudo systemctl enable --now {}", unit(cluster, "timer")),

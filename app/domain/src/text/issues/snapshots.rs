@@ -2,7 +2,7 @@
 
 use quorate_model::{NextStep, Statement};
 
-use crate::text::{duration, listed, quoted, size};
+use crate::text::{Platform, duration, listed, quoted, size};
 
 #[must_use]
 pub fn snapshot_late(age_ms: u64, next_steps: Vec<NextStep>) -> Statement {
@@ -21,9 +21,10 @@ pub fn snapshot_fails(why: &str, next_steps: Vec<NextStep>) -> Statement {
 #[must_use]
 pub fn repair_storage(config_file: Option<&str>) -> NextStep {
     let option = config_file.map(|file| format!(" --config {}", quoted(file)));
+    let prefix = Platform::current().command_prefix();
     NextStep::command(
-        "Let Quorate write to the storage. It then stores this snapshot by itself. On Quorate's machine, this tests the storage, and prints the commands that fix a folder.",
-        format!("sudo quorate check{}", option.unwrap_or_default()),
+        "Let Quorate write to the storage. It then stores this snapshot by itself. Where Quorate runs, this tests the storage, and prints how to fix a folder.",
+        format!("{prefix}quorate check{}", option.unwrap_or_default()),
     )
 }
 

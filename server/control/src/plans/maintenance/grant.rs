@@ -190,7 +190,9 @@ impl Maintenances {
         let until = now.plus_ms(maintenance.request.duration_ms);
         maintenance.granted_at.get_or_insert(now);
         maintenance.until = Some(until);
-        maintenance.released_at = None;
+        // Kubernetes does not report the end of an eviction.
+        let is_eviction = matches!(maintenance.request.target, MaintenanceTarget::Pod { .. });
+        maintenance.released_at = is_eviction.then_some(now);
         maintenance.waiting_for = None;
         let checks = || preview.clusters.iter().flat_map(|verdict| &verdict.checks);
         let warnings = checks().filter(|check| check.level > Level::Allow);

@@ -33,11 +33,7 @@ impl Maintenances {
         target: &MaintenanceTarget,
         expect: Expect,
     ) -> Result<StopPreview> {
-        let mut maintenance = self.new_maintenance(operator, question(target.clone(), expect));
-        self.find_members(operator, &mut maintenance).await?;
-        if !self.sees_all(operator, &maintenance) {
-            return Err(hidden_cluster());
-        }
+        let maintenance = self.resolve(operator, target, expect).await?;
         let monitors = self.monitors_of(&maintenance);
         futures::future::join_all(
             monitors
@@ -48,6 +44,24 @@ impl Maintenances {
         Ok(self
             .test_and_judge(&maintenance, operator, |_| super::PREVIEW_TEST)
             .await)
+    }
+
+    /// The maintenance that `target` would get, with its members. Judges and reserves nothing.
+    ///
+    /// # Errors
+    /// Like [`Maintenances::preview`].
+    pub async fn resolve(
+        &self,
+        operator: &Operator,
+        target: &MaintenanceTarget,
+        expect: Expect,
+    ) -> Result<Maintenance> {
+        let mut maintenance = self.new_maintenance(operator, question(target.clone(), expect));
+        self.find_members(operator, &mut maintenance).await?;
+        if !self.sees_all(operator, &maintenance) {
+            return Err(hidden_cluster());
+        }
+        Ok(maintenance)
     }
 
     /// Grants a maintenance. With `wait_ms`, one that cannot be granted at once is queued.

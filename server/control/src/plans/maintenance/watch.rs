@@ -189,8 +189,16 @@ impl Maintenances {
                 absent = absent.or_else(|| Some(text::waits_for_return(&name, is_sealed)));
             }
         }
-        let missing = missing_proof(&maintenance).or(absent);
+        let kinds = monitors.iter().map(|monitor| monitor.registration().kind);
+        let stable_ms = kinds
+            .map(|kind| kind.profile().stable_ms)
+            .max()
+            .unwrap_or(STABLE_MS);
         let now = self.core.now();
+        let is_abandoned = maintenance::is_eviction_abandoned(&maintenance, stable_ms, now);
+        let missing = missing_proof(&maintenance)
+            .filter(|_| !is_abandoned)
+            .or(absent);
         if maintenance.members.iter().all(|member| member.is_removed) {
             return self
                 .finish(maintenance, requester, "The members were removed.")
@@ -198,16 +206,14 @@ impl Maintenances {
         }
         let is_returning =
             maintenance.released_at.is_some() && missing.is_none() && !has_new_process;
-        let kinds = monitors.iter().map(|monitor| monitor.registration().kind);
-        let stable_ms = kinds
-            .map(|kind| kind.profile().stable_ms)
-            .max()
-            .unwrap_or(STABLE_MS);
         if stability.update(is_returning, stable_ms, now) {
             maintenance.is_back = true;
-            return self
-                .finish(maintenance, requester, "The members are back.")
-                .await;
+            let outcome = if is_abandoned {
+                "The pod was not seen to restart, and its members replicate."
+            } else {
+                "The members are back."
+            };
+            return self.finish(maintenance, requester, outcome).await;
         }
         maintenance.waiting_for = maintenance
             .released_at

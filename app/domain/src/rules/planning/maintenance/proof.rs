@@ -5,12 +5,16 @@
 use std::collections::BTreeSet;
 
 use quorate_model::{
-    ClusterView, Expect, HostState, MaintainedMember, Maintenance, MaintenanceEnd, MemberId,
-    MemberState, PortState, Presence, RebootProgress, RebootProof, ResponseStatus, RestartProof,
-    Timestamp,
+    ClusterView, Expect, HostState, MaintainedMember, Maintenance, MaintenanceEnd,
+    MaintenanceTarget, MemberId, MemberState, PortState, Presence, RebootProgress, RebootProof,
+    ResponseStatus, RestartProof, Timestamp,
 };
 
 use crate::rules::observe::leader::CLAIM_HOLDS_MS;
+
+/// How long an evicted pod may take to stop, in multiples of the time until a member counts as back. That is 80 s
+/// for real clusters: more than a late delivery of the grant (25 s) and the default grace period of a pod (30 s).
+const EVICTION_PERIODS: u64 = 8;
 
 /// What was read about the process of a member just now. `None` proves nothing.
 #[derive(Clone, Debug, Default)]
@@ -111,6 +115,17 @@ pub fn observe(maintenance: &mut Maintenance, sightings: &[Sighting]) {
             member.reboot.get_or_insert(RebootProof::BootId);
         }
     }
+}
+
+/// Whether an allowed eviction has caused no restart, and will cause none. A disruption budget can refuse it after
+/// Quorate has allowed it, and nobody reports that. Each grant of a repeated request starts the time again.
+#[must_use]
+pub fn is_eviction_abandoned(maintenance: &Maintenance, stable_ms: u64, now: Timestamp) -> bool {
+    matches!(maintenance.request.target, MaintenanceTarget::Pod { .. })
+        && maintenance.unproven().is_some()
+        && maintenance
+            .released_at
+            .is_some_and(|at| at.plus_ms(EVICTION_PERIODS * stable_ms) <= now)
 }
 
 /// Whether the caller has given another boot ID at the end than at the start.

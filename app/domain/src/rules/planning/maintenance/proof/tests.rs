@@ -23,16 +23,20 @@ fn sighting(word: &str) -> Sighting {
     }
 }
 
-/// Whether a story is proof. Its first word is the grant, in the boot `1`. Commas separate the members of
-/// one machine. `end` is the return of the command, `end=ID` also gives a boot ID.
-fn is_proof(expect: Expect, story: &str) -> bool {
-    let mut maintenance: Maintenance = serde_json::from_value(json!({
+fn of_host(expect: Expect) -> Maintenance {
+    serde_json::from_value(json!({
         "id": "", "state": "active", "title": "", "members": [], "warnings": [], "reason": "",
         "target": {"kind": "host", "host": "h1"}, "duration_ms": 0, "force": false,
         "expect": expect, "boot_id": "1", "created_at": FIRST_POLL,
         "requested_by": {"issuer": "", "subject": "", "name": "", "means": "password"},
     }))
-    .unwrap();
+    .unwrap()
+}
+
+/// Whether a story is proof. Its first word is the grant, in the boot `1`. Commas separate the members of
+/// one machine. `end` is the return of the command, `end=ID` also gives a boot ID.
+fn is_proof(expect: Expect, story: &str) -> bool {
+    let mut maintenance = of_host(expect);
     let mut words = story.split(' ');
     for word in words.next().unwrap().split(',') {
         let mut member = MaintainedMember::default();
@@ -156,4 +160,20 @@ fn one_late_response_is_no_absence() {
         of(TestCluster::voters(3).answer("n2", Answer::Sealed)),
         Some(Presence::Sealed)
     );
+}
+
+#[test]
+fn only_an_old_eviction_needs_no_restart() {
+    let is_abandoned =
+        |open: &Maintenance, ms| is_eviction_abandoned(open, 10_000, FIRST_POLL.plus_ms(ms));
+    let mut open = of_host(Expect::Restart);
+    open.members.push(MaintainedMember::default());
+    open.released_at = Some(FIRST_POLL);
+    assert!(!is_abandoned(&open, 80_000));
+    open.request.target = MaintenanceTarget::Pod {
+        namespace: "own".to_owned(),
+        name: "bao-1".to_owned(),
+    };
+    assert!(!is_abandoned(&open, 79_000));
+    assert!(is_abandoned(&open, 80_000));
 }

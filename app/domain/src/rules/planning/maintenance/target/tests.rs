@@ -278,6 +278,21 @@ fn pod_is_a_member_only_in_a_known_namespace() {
 }
 
 #[test]
+fn generated_id_is_evicted_by_its_raft_address() {
+    let members = [
+        "3f1a7c8e9b10 openbao-1.openbao-internal:8201 10.0.0.1:8200",
+        "3f1a7c8e9b11 openbao-10.openbao-internal:8201 10.0.0.2:8200",
+    ];
+    let mut bao = cluster("bao", &members);
+    Arc::make_mut(&mut bao.registration).hosts.namespace = Some("own".to_owned());
+    let map = map(&[bao], "", "");
+    for (pod, count) in [("openbao-1", 1), ("openbao-agent-injector-x", 0)] {
+        let found = pod_coverage(&map, "own", pod);
+        assert_eq!((found.members.len(), found.obstacle), (count, None));
+    }
+}
+
+#[test]
 fn nameless_member_may_be_in_any_pod_of_its_namespace() {
     let unknown = Some(Uncounted::PodsUnknown);
     for (members, obstacle) in [
