@@ -382,7 +382,10 @@ main() {
     slow) for host in "${@:2}"; do login "$host" sudo /opt/lab/setup.sh slow_shutdown "$1"; done ;;
     unseal) login ops lab-client unseal "$@" ;;
     ssh) login "$@" ;;
-    logs) for host in "$STATE"/hosts/*; do print_logs "$host"; done ;;
+    logs)
+        for host in "$STATE"/hosts/*; do print_logs "$host"; done
+        ! has_nodes || login ops 'kubectl --request-timeout 5s get pods --all-namespaces --output wide'
+        ;;
     run)
         # shellcheck disable=SC2016
         exec ip netns exec "$NETWORK.ops" sh -c 'mount --bind "$0" /etc/hosts && exec "$@"' "$STATE/all/etc/hosts" "$@"

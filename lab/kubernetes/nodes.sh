@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154
+# shellcheck shell=bash disable=SC2034,SC2154
 # What hosts.sh adds on this machine if its hosts are nodes of Kubernetes. There is no registry, so each node
 # starts with a store of containerd that has all images.
 
@@ -89,7 +89,7 @@ fill_store() (
     trap 'kill $!; wait; rm -rf "$STORE.part"' EXIT
     retry store version
     if [ ! -e "$STORE/filled" ]; then
-        add_image pause:1 '{"Entrypoint": ["catatonit", "-P"]}' "$IMAGE/usr/bin/catatonit=catatonit"
+        add_image pause:1 '{"Entrypoint": ["/usr/local/bin/catatonit", "-P"]}' "$IMAGE/usr/bin/catatonit=catatonit"
         for name in kube-{apiserver,controller-manager,scheduler}; do
             add_image "$name:$("$KUBERNETES/kubeadm" version -o short)" '{}' "$KUBERNETES/$name=$name"
         done
@@ -98,7 +98,7 @@ fill_store() (
         add_bao_image openbao:bao-2.6 bao-2.6 bao
         add_bao_image openbao:vault vault vault
     fi
-    store images import --base-name registry.example.com/quorate "$TARGET/lab/quorate.oci.tar"
+    store images import "$TARGET/lab/quorate.oci.tar"
     touch "$STORE/filled"
 )
 

@@ -94,7 +94,7 @@ const fn calls(action: &MachineAction) -> Option<(Calls, Calls)> {
         MachineAction::Reach => (
             &[],
             &[
-                r#"in_pod "$POD" require_raft_port"#,
+                r#"in_pod "$POD" require_raft_listener"#,
                 "say 'The check has passed.'",
             ],
         ),

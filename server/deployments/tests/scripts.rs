@@ -11,7 +11,7 @@ use std::{
 use quorate_deployments::{Script, Target, discard_snapshot, receive_snapshot, script};
 use quorate_model::{
     CommandTemplates, Deployment, Installation, Kind, MachineAction as Action, MachineTask,
-    TaskMember, TaskPeer, TaskSnapshot,
+    PodIdentity, StatefulSet, TaskMember, TaskPeer, TaskSnapshot,
 };
 use tempfile::TempDir;
 
@@ -77,6 +77,7 @@ fn all_scripts(word: &str) -> Vec<Script> {
     let actions = [
         Action::KeepOff,
         Action::Retire,
+        Action::ScaleDown { last: 1 },
         Action::Start,
         Action::Restart,
         Action::Reboot,
@@ -131,6 +132,20 @@ fn all_scripts(word: &str) -> Vec<Script> {
             }
         }
     }
+    let pods = Deployment::StatefulSet(StatefulSet {
+        namespace: text(),
+        name: text(),
+    });
+    for action in actions {
+        let mut task = task(word, word, action);
+        scripts.push(script(&task, &target(Kind::Etcd, &Deployment::Kubeadm)));
+        task.member.host += "-1";
+        task.identity = Some(PodIdentity {
+            cluster_id: Some(text()),
+            member_ids: vec![text()],
+        });
+        scripts.push(script(&task, &target(Kind::Vault, &pods)));
+    }
     scripts
 }
 
@@ -177,7 +192,11 @@ fn each_script_has_its_values_and_functions() {
             let is_value = word.starts_with('$') && name.starts_with(char::is_uppercase);
             if is_value && !name.starts_with("SUDO_") && name != "PWD" {
                 assert!(
-                    body.contains(&format!("{name}=")) || body.contains(&format!("for {name} ")),
+                    body.contains(&format!("{name}="))
+                        || body
+                            .lines()
+                            .any(|line| (line.contains("for ") || line.contains(" read -r "))
+                                && line.split(' ').any(|word| word == name)),
                     "{name}: {body}"
                 );
             }
@@ -429,16 +448,25 @@ fn snapshot_goes_only_into_a_private_folder() {
             .success()
     };
     fs::set_permissions(&planted, fs::Permissions::from_mode(0o777)).unwrap();
-    assert!(!succeeds(&receive_snapshot(&task)));
+    assert!(!succeeds(&receive_snapshot(
+        &task,
+        &target(Kind::Etcd, &Deployment::default())
+    )));
     fs::remove_dir(&planted).unwrap();
 
     assert!(!succeeds(&format!(
         "echo other | (\n{}\n)",
-        receive_snapshot(&task)
+        receive_snapshot(&task, &target(Kind::Etcd, &Deployment::default()))
     )));
     assert!(!planted.path().exists());
-    assert!(succeeds(&receive_snapshot(&task)));
+    assert!(succeeds(&receive_snapshot(
+        &task,
+        &target(Kind::Etcd, &Deployment::default())
+    )));
     assert!(planted.path().join("n1.snap").exists());
-    assert!(succeeds(&discard_snapshot(&task)));
+    assert!(succeeds(&discard_snapshot(
+        &task,
+        &target(Kind::Etcd, &Deployment::default())
+    )));
     assert!(!planted.path().exists());
 }

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod etcd;
+mod kubernetes;
 mod openbao;
 mod tasks;
 mod units;

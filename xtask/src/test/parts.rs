@@ -67,7 +67,7 @@ pub const PARTS: &[Part] = &[
     Part {
         name: "hosts",
         suites: &[Suite::Rust(
-            "binary(=full) & test(/^hosts::/) - test(/::(hostile|interruptions|layouts|recovery)::/)",
+            "binary(=full) & test(/^hosts::needs_root::/) - test(/::(hostile|interruptions|layouts|recovery)::/)",
         )],
     },
     Part {
@@ -80,6 +80,30 @@ pub const PARTS: &[Part] = &[
         name: "hosts-interrupted",
         suites: &[Suite::Rust(
             "binary(=full) & test(/^hosts::needs_root::interruptions::/)",
+        )],
+    },
+    Part {
+        name: "pods",
+        suites: &[Suite::Rust(
+            "binary(=full) & test(/^hosts::needs_pods::/) - test(/::(guides|kubeadm|recovery)::/)",
+        )],
+    },
+    Part {
+        name: "pods-recovery",
+        suites: &[Suite::Rust(
+            "binary(=full) & test(/^hosts::needs_pods::recovery::/)",
+        )],
+    },
+    Part {
+        name: "pods-kubeadm",
+        suites: &[Suite::Rust(
+            "binary(=full) & test(/^hosts::needs_pods::kubeadm::/)",
+        )],
+    },
+    Part {
+        name: "pods-guides",
+        suites: &[Suite::Rust(
+            "binary(=full) & test(/^hosts::needs_pods::guides::/)",
         )],
     },
     Part {

@@ -121,7 +121,7 @@ impl Scene {
 fn templates(state: &mut ClusterState) -> &mut CommandTemplates {
     match &mut state.registration.hosts.deployment {
         Deployment::Custom(templates) => templates,
-        Deployment::Systemd { .. } => panic!("a unit has no templates"),
+        _ => panic!("it has no templates"),
     }
 }
 

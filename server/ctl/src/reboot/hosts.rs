@@ -9,12 +9,12 @@ use std::{
 use quorate_api::{
     ClusterResponse, DeploymentResponse, MaintenanceResponse,
     client::ApiClient,
-    endpoints::{GetCluster, GetListHosts},
+    endpoints::{GetCluster, GetDeployment, ListHosts},
 };
 use quorate_deployments::quoted;
 use quorate_model::{
-    ClusterName, Deployment, HostState, HostSummary, HostedMember, Installation, Level,
-    MachineAction, MachineTask, MemberId, ReasonCode, StopVerdict, TaskMember,
+    ClusterName, HostState, HostSummary, HostedMember, Installation, Level, MachineAction,
+    MachineTask, MemberId, ReasonCode, StopVerdict, TaskMember,
 };
 use serde::Serialize;
 

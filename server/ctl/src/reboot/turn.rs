@@ -75,9 +75,14 @@ impl HostTurn<'_> {
             Ok(ended) => return Ok(ended),
             Err(error) => error,
         };
-        for found in self.host.installations() {
+        for (cluster, _) in self
+            .host
+            .members
+            .iter()
+            .filter_map(|member| member.service.as_ref())
+        {
             self.stop
-                .run_until_cancelled(print_log(self.shell, &self.host.name, &found.unit))
+                .run_until_cancelled(print_log(self.shell, &self.host.name, &cluster.deployment))
                 .await;
         }
         let stopped = self.stopped(&error);

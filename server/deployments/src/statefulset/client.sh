@@ -4,16 +4,16 @@
 # Kubernetes cannot keep one pod of a StatefulSet off, and a deleted pod returns only when all lower ones are ready.
 # So data changes under the running member, whose container then restarts.
 
-kube() {
+namespaced() {
   kubectl --namespace "$NAMESPACE" "$@"
 }
 
 of_set() {
-  kube get statefulset "$STATEFULSET" --output "jsonpath=$1"
+  namespaced get statefulset "$STATEFULSET" --output "jsonpath=$1"
 }
 
 # Takes what it waits for, and a condition.
-await() {
+await_condition() {
   end=$(($(date +%s) + 300))
   until "$2"; do
     [ "$(date +%s)" -lt "$end" ] || fail "Timeout: $1. For the cause, run: kubectl --namespace $NAMESPACE events"
@@ -40,14 +40,14 @@ END
 
 read_pod() {
   status=".status.containerStatuses[?(@.name==\"$CONTAINER\")]"
-  found=$(kube get pod "$POD" --ignore-not-found --output "jsonpath={.metadata.uid}|{.metadata.deletionTimestamp}|{.spec.nodeName}|{$status.containerID}|{$status.state.running.startedAt}") || exit
+  found=$(namespaced get pod "$POD" --ignore-not-found --output "jsonpath={.metadata.uid}|{.metadata.deletionTimestamp}|{.spec.nodeName}|{$status.containerID}|{$status.state.running.startedAt}") || exit
   IFS='|' read -r POD_UID DELETED_AT NODE CONTAINER_ID STARTED_AT <<END
 $found
 END
 }
 
 has_claim() {
-  found=$(kube get pvc "$VOLUME-$POD" --ignore-not-found --output 'jsonpath={.status.phase}{.metadata.deletionTimestamp}') || exit
+  found=$(namespaced get pvc "$VOLUME-$POD" --ignore-not-found --output 'jsonpath={.status.phase}{.metadata.deletionTimestamp}') || exit
   case $found in
   Bound) ;;
   "" | Pending) return 1 ;;
@@ -63,7 +63,7 @@ require_claim() {
 in_pod() {
   target=$1
   shift
-  pod_script | kube exec --stdin "$target" --container "$CONTAINER" -- env "MOUNT=$MOUNT" "CONTAINER_ID=${CONTAINER_ID:-}" sh -s "$@"
+  pod_script | namespaced exec --stdin "$target" --container "$CONTAINER" -- env "MOUNT=$MOUNT" "CONTAINER_ID=${CONTAINER_ID:-}" sh -s "$@"
 }
 
 # Production and staging often have the same names. One pod of this cluster is the proof.
@@ -81,12 +81,12 @@ check_identity() {
 
 # Takes the arguments of `kubectl auth can-i`.
 require_right() {
-  kube auth can-i --quiet "$@" || fail "You need this right in the namespace $NAMESPACE: $*"
+  namespaced auth can-i --quiet "$@" || fail "You need this right in the namespace $NAMESPACE: $*"
 }
 
 member_responds() {
   read_pod
-  [ -n "$STARTED_AT" ] && [ -z "$DELETED_AT" ] && in_pod "$POD" responds 2>/dev/null
+  [ -n "$STARTED_AT" ] && [ -z "$DELETED_AT" ] && in_pod "$POD" api_responds 2>/dev/null
 }
 
 # A container that crashes in a loop runs only for moments.
@@ -94,7 +94,7 @@ can_enter_member() {
   ! member_responds || return 0
   [ -z "$DELETED_AT" ] || delete_pod
   [ -n "$STARTED_AT" ] || return 1
-  ! kube exec "$POD" --container "$CONTAINER" -- sleep 5 || return 0
+  ! namespaced exec "$POD" --container "$CONTAINER" -- sleep 5 || return 0
   before=$STARTED_AT
   sleep 3
   read_pod
@@ -115,15 +115,15 @@ delete_pod() {
   read_pod
   doomed=$POD_UID
   [ -n "$doomed" ] || return 0
-  [ -n "$DELETED_AT" ] || kube delete pod "$POD" --ignore-not-found --wait=false >/dev/null || exit
-  (await "$POD does not end" is_pod_gone) || fail_on_node
+  [ -n "$DELETED_AT" ] || namespaced delete pod "$POD" --ignore-not-found --wait=false >/dev/null || exit
+  (await_condition "$POD does not end" is_pod_gone) || fail_on_node
   read_pod
 }
 
 # Takes the metadata, the type of a patch, and that patch for the spec.
 print_pod() {
   of_set '{.spec.template}' | sed 's/^{/{"apiVersion":"v1","kind":"Pod",/' |
-    kube patch --local --filename - --output json --type "$2" --patch "{\"metadata\":$1,\"spec\":$3}"
+    namespaced patch --local --filename - --output json --type "$2" --patch "{\"metadata\":$1,\"spec\":$3}"
 }
 
 print_volume() {
@@ -143,26 +143,26 @@ END
     \"tolerations\": [$tolerations {\"key\": \"node.kubernetes.io/unschedulable\", \"operator\": \"Exists\"}],
     \"affinity\": {\"podAntiAffinity\": null}, \"topologySpreadConstraints\": null, \"initContainers\": null, \"readinessGates\": null,
     \"automountServiceAccountToken\": false, \"restartPolicy\": \"Never\", \"terminationGracePeriodSeconds\": 1}" |
-    kube label --local --filename - --output json "quorate-task-for=$POD"
+    namespaced label --local --filename - --output json "quorate-task-for=$POD"
 }
 
 # Sets PLACE to a running pod with the member's volume. A killed script may have left its temporary pod.
 enter_volume() {
-  kube delete pod --selector "quorate-task-for=$POD" --timeout 1m >/dev/null
+  namespaced delete pod --selector "quorate-task-for=$POD" --timeout 1m >/dev/null
   PLACE=$POD
   ! can_enter_member || return 0
   PLACE=quorate-$POD-$$
   trap leave_volume EXIT
   trap 'exit 1' INT TERM
-  print_temporary_pod | kube create --validate=false --filename - >/dev/null
-  kube wait pod "$PLACE" --for condition=Ready --timeout 3m >/dev/null || {
-    kube events --for "pod/$PLACE" >&2
+  print_temporary_pod | namespaced create --validate=false --filename - >/dev/null
+  namespaced wait pod "$PLACE" --for condition=Ready --timeout 3m >/dev/null || {
+    namespaced events --for "pod/$PLACE" >&2
     fail "A temporary pod for the claim $VOLUME-$POD does not start. If its volume is lost, delete the claim and the pod $POD."
   }
 }
 
 leave_volume() {
-  [ "$PLACE" = "$POD" ] || kube delete pod "$PLACE" --ignore-not-found --timeout 1m >/dev/null
+  [ "$PLACE" = "$POD" ] || namespaced delete pod "$PLACE" --ignore-not-found --timeout 1m >/dev/null
 }
 
 # Takes the checks. It creates no pod, so they may have to wait for the task.
@@ -171,7 +171,7 @@ check_volume() {
   require_right delete pods
   if has_claim && can_enter_member; then in_pod "$POD" check_data "$@"; fi
   read_pod
-  print_temporary_pod | kube create --validate=false --dry-run=server --filename - >/dev/null ||
+  print_temporary_pod | namespaced create --validate=false --dry-run=server --filename - >/dev/null ||
     fail "This task may need a temporary pod, and cannot create one. The cause is above."
 }
 
@@ -187,7 +187,7 @@ change_volume() {
   elif [ "$outdated" = "$CONTAINER_ID" ]; then
     # The command ends with the container.
     in_pod "$POD" end_process 2>/dev/null || true
-    await "$POD does not restart" has_new_container
+    await_condition "$POD does not restart" has_new_container
   fi
 }
 
@@ -196,10 +196,10 @@ has_new_container() {
 }
 
 # Takes the replicas, and those to return to.
-scale() {
+scale_to() {
   former=null
   [ -z "$2" ] || former=\"$2\"
-  kube patch statefulset "$STATEFULSET" --type merge >/dev/null \
+  namespaced patch statefulset "$STATEFULSET" --type merge >/dev/null \
     --patch "{\"metadata\":{\"annotations\":{\"quorate-former-replicas\":$former}},\"spec\":{\"replicas\":$1}}"
   [ "$REPLICAS" = "$1" ] || say "Scaled $STATEFULSET from $REPLICAS to $1.${2:+ A later step returns to $2.}"
   REPLICAS=$1 FORMER_REPLICAS=$2
@@ -217,18 +217,18 @@ check_claims_stay() {
 
 # Takes the number of pods that stay. Kubernetes itself deletes none while a lower one is not ready.
 scale_down_for_now() {
-  scale "$1" "${FORMER_REPLICAS:-$REPLICAS}"
+  scale_to "$1" "${FORMER_REPLICAS:-$REPLICAS}"
   number=$1 pods=
   while [ "$number" -lt "$FORMER_REPLICAS" ]; do
     pods="$pods $STATEFULSET-$number"
     number=$((number + 1))
   done
   # shellcheck disable=SC2086
-  [ -z "$pods" ] || kube delete pod $pods --ignore-not-found --timeout 5m >/dev/null
+  [ -z "$pods" ] || namespaced delete pod $pods --ignore-not-found --timeout 5m >/dev/null
 }
 
 scale_back() {
-  [ -z "$FORMER_REPLICAS" ] || scale "$FORMER_REPLICAS" ""
+  [ -z "$FORMER_REPLICAS" ] || scale_to "$FORMER_REPLICAS" ""
 }
 
 # Takes a number.
@@ -239,7 +239,7 @@ require_no_pod_after() {
 
 scale_down() {
   require_no_pod_after "$NUMBER"
-  [ "$REPLICAS" -le "$NUMBER" ] || scale "$NUMBER" ""
+  [ "$REPLICAS" -le "$NUMBER" ] || scale_to "$NUMBER" ""
   delete_pod
   if [ "$WHEN_SCALED" = Delete ]; then
     say "The policy of $STATEFULSET makes Kubernetes delete the claims of $POD."
@@ -258,28 +258,28 @@ create_member_pod() {
   service=$(of_set '{.spec.serviceName}')
   print_pod "{\"name\":\"$POD\",\"labels\":{\"controller-revision-hash\":\"$revision\",\"statefulset.kubernetes.io/pod-name\":\"$POD\",\"apps.kubernetes.io/pod-index\":\"$NUMBER\"}}" \
     strategic "{\"hostname\":\"$POD\",\"subdomain\":\"$service\",\"volumes\":[$volumes]}" |
-    kube create --validate=false --filename - >/dev/null || { read_pod && [ -n "$POD_UID" ]; }
+    namespaced create --validate=false --filename - >/dev/null || { read_pod && [ -n "$POD_UID" ]; }
   say "Created $POD from the template of $STATEFULSET, which waits for a lower pod."
 }
 
 start_pod() {
-  [ "$REPLICAS" -gt "$NUMBER" ] || scale $((NUMBER + 1)) "$FORMER_REPLICAS"
+  [ "$REPLICAS" -gt "$NUMBER" ] || scale_to $((NUMBER + 1)) "$FORMER_REPLICAS"
   for _ in 1 2 3 4 5; do
     read_pod
     [ -z "$POD_UID" ] || break
     sleep 1
   done
   if [ -z "$POD_UID" ] && has_claim; then create_member_pod; fi
-  await "$POD does not start" member_responds
+  await_condition "$POD does not start" member_responds
   say "$POD runs on the node $NODE."
 }
 
 # The claim records the old pod, so that a second run leaves the new one alone.
 replace_pod() {
   read_pod
-  record=$(kube get pvc "$VOLUME-$POD" --output 'jsonpath={.metadata.annotations.quorate-restart}')
+  record=$(namespaced get pvc "$VOLUME-$POD" --output 'jsonpath={.metadata.annotations.quorate-restart}')
   if [ "${record% *}" != "$JOB.$ATTEMPT" ] || [ "${record#* }" = "$POD_UID" ]; then
-    kube annotate pvc "$VOLUME-$POD" --overwrite "quorate-restart=$JOB.$ATTEMPT $POD_UID" >/dev/null
+    namespaced annotate pvc "$VOLUME-$POD" --overwrite "quorate-restart=$JOB.$ATTEMPT $POD_UID" >/dev/null
     delete_pod
   fi
 }
@@ -287,7 +287,7 @@ replace_pod() {
 send_snapshot() {
   has_claim || start_pod
   enter_volume
-  kube exec --stdin "$PLACE" --container "$CONTAINER" -- sh -c 'umask 077; cat >"$0.part"' "$MOUNT/.quorate-$JOB.snap"
+  namespaced exec --stdin "$PLACE" --container "$CONTAINER" -- sh -c 'umask 077; cat >"$0.part"' "$MOUNT/.quorate-$JOB.snap"
   in_pod "$PLACE" accept_snapshot
 }
 

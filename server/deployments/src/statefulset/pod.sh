@@ -19,7 +19,7 @@ find_data() {
   LOG_DIR=
 }
 
-responds() {
+api_responds() {
   status_has initialized
 }
 
@@ -144,7 +144,7 @@ check_leader() {
 }
 
 # The image may have no program that connects.
-require_raft_port() {
+require_raft_listener() {
   cat /proc/net/tcp /proc/net/tcp6 2>/dev/null | grep -q ":$(printf %04X "$RAFT_PORT") [0:]* 0A " ||
     fail "Nothing listens at the Raft address $RAFT_ADDRESS."
 }

@@ -9,16 +9,14 @@ fn cluster(kind: &str, lines: &str) -> String {
 }
 
 #[test]
-fn explicit_keys_replace_those_of_kubeadm() {
+fn templates_keep_the_braces_of_the_shell() {
     let start = "start-etcd {name} ${HOME} '{{.ID}}' && { true; }";
-    let lines = format!("[clusters.hosts]\ndeployment = \"kubeadm\"\nstart = \"{start}\"");
+    let lines = format!("[clusters.hosts]\nstart = \"{start}\"");
     let configuration = Configuration::parse(&cluster("etcd", &lines), []).unwrap();
     let Deployment::Custom(hosts) = &configuration.clusters[0].registration.hosts.deployment else {
-        panic!("kubeadm is a set of templates")
+        panic!("custom is the default")
     };
     assert_eq!(hosts.start.as_deref(), Some(start));
-    assert_eq!(hosts.data_dir.as_deref(), Some("/var/lib/etcd"));
-    assert!(hosts.stop.as_ref().unwrap().contains("manifests/etcd.yaml"));
 }
 
 #[test]
@@ -66,7 +64,7 @@ fn invalid_keys_name_the_expected_value() {
         ),
         (
             "hosts.deployment = \"helm\"",
-            "hosts.deployment: expected \"systemd\", \"kubeadm\" or \"custom\"; found \"helm\"",
+            "hosts.deployment: expected \"systemd\", \"kubeadm\", \"statefulset\" or \"custom\"; found \"helm\"",
         ),
         (
             "hosts.unit = \"bao\"",
@@ -86,7 +84,7 @@ fn invalid_keys_name_the_expected_value() {
         ),
         (
             "hosts.namespace = \"{name}\"",
-            "hosts.namespace: unknown placeholder {name}; expected none",
+            "hosts.namespace: expected a name of Kubernetes: small letters, digits and -",
         ),
         (
             "hosts.stop = \"true\\rfalse\"",

@@ -121,6 +121,15 @@ impl Lab {
         );
     }
 
+    /// Runs a command on a terminal of `ops`, where a person enters unseal keys and the file `password`.
+    pub fn on_terminal(&self, command: &str) -> Ended {
+        self.upload(
+            &tools::root().join("server/tests/full/hosts/terminal.py"),
+            "terminal.py",
+        );
+        self.run("ops", &format!("python3 terminal.py {command}"))
+    }
+
     /// Adds the schedule `yearly`, with these further lines of TOML.
     pub fn add_schedule(&self, settings: &str) {
         let configure = format!(

@@ -1,4 +1,4 @@
-//! A lab with two clusters, clients that write, and a person who unseals; and the checks after each job.
+//! A lab with its clusters, clients that write, and a person who unseals; and the checks after each job.
 
 use std::time::{Duration, Instant};
 
@@ -7,13 +7,13 @@ use serde_json::Value;
 
 use super::lab::{Lab, OUTAGE, Running, Writer};
 
-pub struct Site<'a> {
+pub struct Site<'a, const CLUSTERS: usize = 2> {
     pub lab: &'a Lab,
-    pub clusters: [&'static str; 2],
+    pub clusters: [&'static str; CLUSTERS],
     /// What each cluster has acknowledged, and must have.
-    keys: [Vec<String>; 2],
+    keys: [Vec<String>; CLUSTERS],
     writers: Vec<Writer<'a>>,
-    _person: Running<'a>,
+    pub person: Running<'a>,
 }
 
 /// The one command of a job.
@@ -34,12 +34,18 @@ pub fn advice_for<'a>(view: &'a Value, host: &str) -> Option<&'a str> {
 impl<'a> Site<'a> {
     /// `second` is the name of the cluster next to etcd.
     pub fn new(lab: &'a Lab, second: &'static str) -> Self {
+        Self::of(lab, ["etcd", second])
+    }
+}
+
+impl<'a, const CLUSTERS: usize> Site<'a, CLUSTERS> {
+    pub fn of(lab: &'a Lab, clusters: [&'static str; CLUSTERS]) -> Self {
         let mut site = Self {
             lab,
-            clusters: ["etcd", second],
-            keys: Default::default(),
+            clusters,
+            keys: clusters.map(|_| Vec::new()),
             writers: Vec::new(),
-            _person: lab.keep_unsealing(),
+            person: lab.keep_unsealing(),
         };
         site.start_writers();
         site.await_verdict(|verdict| verdict == "ok");
@@ -122,6 +128,15 @@ impl<'a> Site<'a> {
         output
     }
 
+    #[track_caller]
+    pub fn assert_refused(&self, arguments: &str, reason: &str) {
+        let refused = self.lab.run("ops", &one_command(arguments));
+        assert!(
+            refused.code == Some(3) && refused.stdout.contains(reason),
+            "{refused:?}"
+        );
+    }
+
     /// Runs it for both clusters at the same time. `CLUSTER` stands for the name.
     pub fn run_for_each(&self, arguments: &str) {
         std::thread::scope(|scope| {
@@ -159,6 +174,12 @@ impl<'a> Site<'a> {
             gaps.iter().all(|gap| *gap > OUTAGE),
             "the clients missed the outage: {gaps:?}"
         );
+        self.assert_members(hosts);
+    }
+
+    /// Exactly these are the voters, with all data.
+    pub fn assert_members(&mut self, hosts: &[&str]) {
+        self.stop_writers();
         for (cluster, keys) in self.clusters.iter().zip(&self.keys) {
             self.lab.assert_healthy(cluster, hosts, keys);
         }
@@ -192,7 +213,11 @@ impl<'a> Site<'a> {
             assert!(plan["outcome"].is_null(), "{}", plan["outcome"]);
             if plan["state"] == "waiting" && step["machine_task"]["action"]["type"] != "unseal" {
                 if pasted.replace(number) != Some(number) {
-                    let host = step["host"].as_str().unwrap_or("ops");
+                    let is_on_host = step["machine_task"]["identity"].is_null();
+                    let host = step["host"]
+                        .as_str()
+                        .filter(|_| is_on_host)
+                        .unwrap_or("ops");
                     self.paste(host, step["command"].as_str().unwrap());
                 }
                 if step["needs_confirmation"] == true {

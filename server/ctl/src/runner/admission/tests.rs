@@ -276,3 +276,43 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn pods_must_fit_the_typed_goal() {
+    let set = StatefulSet {
+        namespace: "prod".to_owned(),
+        name: "bao".to_owned(),
+    };
+    let resize = Goal::resize(3, Vec::new());
+    let replace = Goal::Replace {
+        member: "bao-1".to_owned(),
+        with: Vec::new(),
+    };
+    let scale_down = || Action::ScaleDown { last: 4 };
+    for (goal, task, fits) in [
+        (&resize, ("bao-3", scale_down()), true),
+        (&resize, ("bao-2", JOIN), true),
+        (&replace, ("bao-1", JOIN), true),
+        (&resize, ("bao-2", scale_down()), false),
+        (&resize, ("bao-3", JOIN), false),
+        (&resize, ("other-1", JOIN), false),
+        (&resize, ("bao-2", Action::KeepOff), false),
+        (&replace, ("bao-1", Action::KeepOff), false),
+        (&replace, ("bao-1", scale_down()), false),
+        (&replace, ("bao-0", JOIN), false),
+    ] {
+        let mut plan = plan(goal, &vec![task.clone()], 0);
+        plan.steps[0].machine_task.as_mut().unwrap().identity = Some(Default::default());
+        plan.digest = digest_of(&plan).unwrap();
+        let is_admitted = |set| {
+            admit("blue", goal, &plan)
+                .and_then(|admitted| admitted.require_pods_of(set))
+                .is_ok()
+        };
+        assert_eq!(is_admitted(Some(&set)), fits, "{task:?}");
+        assert!(
+            !is_admitted(None),
+            "a machine has passed for a pod: {task:?}"
+        );
+    }
+}

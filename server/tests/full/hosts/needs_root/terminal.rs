@@ -45,14 +45,7 @@ fn restart_asks_for_the_sudo_password_and_unseal_keys() {
         )
         .success();
     }
-    let person = include_str!("terminal.py");
-    lab.run("ops", &format!("cat >terminal.py <<'END'\n{person}END"))
-        .success();
-
-    let restart = one_command("restart bao");
-    let output = lab
-        .run("ops", &format!("python3 terminal.py {restart}"))
-        .success();
+    let output = lab.on_terminal(&one_command("restart bao")).success();
     for host in FIRST_HOSTS {
         let password = format!("[sudo] password on {host}.lab.test");
         assert_eq!(output.matches(&password).count(), 1, "{output}");

@@ -8,7 +8,7 @@ import time
 from itertools import cycle
 from pathlib import Path
 
-password = (Path.home() / "password").read_bytes().strip()
+passwords = [file.read_bytes().strip() for file in Path.home().glob("password")]
 keys = (Path.home() / "unseal-keys").read_bytes().split()
 next_keys = cycle(keys)
 
@@ -26,7 +26,7 @@ while True:
     pending += chunk
     prompt = re.search(rb"(\[sudo\] password [^:\n]+|will be hidden\)): ", pending)
     if prompt or not chunk or pending.endswith(b"\n"):
-        for secret in [password, *keys]:
+        for secret in passwords + keys:
             has_echoed |= secret in pending
             pending = pending.replace(secret, b"[secret]")
         print(pending.decode(errors="replace"), end="", flush=True)
@@ -36,7 +36,7 @@ while True:
     if prompt:
         # A program may turn the echo off only after its prompt.
         time.sleep(1)
-        os.write(terminal, (password if b"sudo" in prompt[0] else next(next_keys)) + b"\r")
+        os.write(terminal, (passwords[0] if b"sudo" in prompt[0] else next(next_keys)) + b"\r")
 
 code = os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
 sys.exit("The terminal has shown a secret." if has_echoed else code)

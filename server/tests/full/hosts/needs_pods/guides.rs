@@ -1,0 +1,194 @@
+//! `docs/kubernetes.md` as it stands, with Quorate in a pod; and drains through its webhook.
+
+use std::time::Instant;
+
+use super::pods::PODS;
+use crate::hosts::lab::{FIRST_HOSTS, Lab, OUTAGE};
+
+const GUIDE: &str = include_str!("../../../../../docs/kubernetes.md");
+const UPGRADE: &str =
+    "helm -n openbao upgrade quorate packaging/helm/quorate --reset-then-reuse-values";
+/// The user's shell. `ctl` has a port of its own each time, because pods come and go.
+const PROFILE: &str = r#"
+export BAO_ADDR=http://openbao-active.openbao.svc.cluster.local:8200 BAO_TOKEN=$(cat ~/.vault-token)
+ctl() (
+  kubectl -n openbao port-forward service/quorate 7878 >/dev/null 2>&1 &
+  trap "kill $!; wait" EXIT
+  timeout 10 sh -c 'until ss -ltn | grep -q :7878; do sleep 0.2; done'
+  [ ! -e https ] || export QUORATE_URL=https://127.0.0.1:7878/ QUORATE_CA_FILE=tls.crt
+  QUORATE_TOKEN=$(cat token) quorate ctl "$@"
+)"#;
+
+fn commands(guide: &str, title: &str) -> String {
+    let section = guide
+        .split("\n## ")
+        .find(|section| section.starts_with(&format!("{title}\n")));
+    let blocks = section.expect(title).split("```sh\n").skip(1);
+    blocks
+        .map(|block| block.split("```").next().unwrap())
+        .collect()
+}
+
+/// Returns the output, without the lines of sign-in links. All of it stays in `section.log`.
+#[track_caller]
+pub fn run_section(lab: &Lab, guide: &str, title: &str) -> String {
+    let start = Instant::now();
+    let script = format!(
+        "(set -eo pipefail\n{}) >section.log 2>&1; status=$?; grep -v 127.0.0.1:7878/ section.log; exit $status",
+        commands(guide, title)
+    );
+    let output = lab.run("ops", &script).success();
+    eprintln!("{:.0?}: {title}", start.elapsed());
+    output
+}
+
+fn create_token(lab: &Lab) {
+    lab.kubectl("exec quorate-0 -- quorate token create test-$$ --role admin | tail -n 1 >token");
+}
+
+#[track_caller]
+fn await_green(lab: &Lab) {
+    lab.until(r#"ctl show openbao --json | grep '"verdict": *"ok"'"#);
+}
+
+fn install(lab: &Lab) {
+    lab.run(
+        "ops",
+        &format!("sudo systemctl stop quorate; cat >>.bashrc <<'END'{PROFILE}\nEND"),
+    )
+    .success();
+    let guide = GUIDE.replace("7878 &\n", "7878 &\necho $! >forward.pid\n");
+    run_section(lab, &guide, "Install");
+    lab.until("curl --fail --silent --output /dev/null $(grep -o 'http://127.0.0.1:7878/[^ ]*' section.log)");
+    lab.run("ops", "kill $(cat forward.pid)").success();
+    create_token(lab);
+    await_green(lab);
+}
+
+fn enable_webhook(lab: &Lab) {
+    run_section(lab, GUIDE, "The eviction webhook");
+    lab.run("ops", "touch https").success();
+    await_green(lab);
+}
+
+#[test]
+fn sections_work_in_their_order() {
+    assert!(
+        commands(GUIDE, "Install")
+            .replace("|\n", "")
+            .lines()
+            .count()
+            <= 5
+    );
+    let lab = Lab::start(&["pods-shamir"]);
+    let _person = lab.keep_unsealing();
+    install(&lab);
+
+    let container = || lab.field("pod/quorate-0", ".status.containerStatuses[0].containerID");
+    let first = container();
+    run_section(&lab, GUIDE, "Change the configuration");
+    let mistyped = lab.run(
+        "ops",
+        &format!("sed s/cron/corn/ values.yaml | {UPGRADE} --values -"),
+    );
+    assert_eq!(mistyped.code, Some(1), "{mistyped:?}");
+    assert!(
+        lab.kubectl("logs job/quorate-check")
+            .contains("unknown key")
+    );
+    lab.until("ctl schedules | grep daily");
+    assert_eq!(container(), first);
+
+    let connect = lab.run("ops", "kubectl -n openbao exec quorate-0 -- quorate connect http://openbao:8200 --token-file /missing 2>&1");
+    assert!(
+        connect.stdout.contains("Secret") && !connect.stdout.contains("sudo"),
+        "{connect:?}"
+    );
+
+    run_section(&lab, GUIDE, "Log in with the service account");
+    await_green(&lab);
+    run_section(&lab, GUIDE, "Back up");
+    lab.kubectl("exec quorate-0 -- quorate user add late --role viewer >/dev/null");
+    run_section(&lab, GUIDE, "Restore a backup");
+    let users = lab.kubectl("exec quorate-0 -- quorate user list");
+    assert!(
+        users.contains("admin") && !users.contains("late"),
+        "{users}"
+    );
+    create_token(&lab);
+
+    enable_webhook(&lab);
+    run_section(&lab, GUIDE, "Drain a node");
+    await_green(&lab);
+    lab.assert_healthy("bao", &PODS[..3], &[]);
+    run_section(&lab, GUIDE, "Network access");
+    lab.kubectl("get networkpolicy quorate");
+}
+
+/// The output of one request to evict `pod`, which must fail.
+fn refused_eviction(lab: &Lab, pod: &str) -> String {
+    let eviction =
+        format!(r#"{{"apiVersion":"policy/v1","kind":"Eviction","metadata":{{"name":"{pod}"}}}}"#);
+    let ended = lab.run("ops", &format!("echo '{eviction}' | kubectl create --raw /api/v1/namespaces/openbao/pods/{pod}/eviction --filename -"));
+    assert_eq!(ended.code, Some(1), "{ended:?}");
+    ended.stderr
+}
+
+#[test]
+fn concurrent_drains_keep_the_quorum() {
+    let lab = Lab::start(&["pods-shamir"]);
+    let _person = lab.keep_unsealing();
+    install(&lab);
+    enable_webhook(&lab);
+
+    // Quorate allows an eviction that the budget then refuses.
+    lab.kubectl(r#"patch pdb openbao --patch '{"spec":{"maxUnavailable":0}}'"#);
+    assert!((0..10).any(|_| refused_eviction(&lab, "openbao-1").contains("disruption budget")));
+    lab.until("ctl maintenance list --all --json | grep 'not seen to restart'");
+
+    // Without the budget, only Quorate keeps the quorum.
+    lab.kubectl("delete pdb openbao");
+    let pods = || lab.field("pods", ".items[*].metadata.uid");
+    let (before, writer, start) = (pods(), lab.start_writer("bao"), Instant::now());
+    let drain = commands(GUIDE, "Drain a node");
+    let drains = FIRST_HOSTS.map(|node| {
+        lab.spawn(
+            "ops",
+            &format!("node={node}\n{}", drain.split_once('\n').unwrap().1),
+        )
+    });
+    for drain in drains {
+        drain.wait().success();
+    }
+    let written = writer.stop();
+    eprintln!(
+        "{:.0?}: all drains. Longest pause of writes: {:?}",
+        start.elapsed(),
+        written.longest_gap
+    );
+    assert!(written.longest_gap < OUTAGE);
+    assert!(pods().split(' ').all(|pod| !before.contains(pod)));
+    lab.assert_healthy("bao", &PODS[..3], &written.keys);
+    await_green(&lab);
+}
+
+#[test]
+fn dead_node_blocks_evictions_with_the_reason() {
+    let lab = Lab::start(&["pods-shamir"]);
+    install(&lab);
+    enable_webhook(&lab);
+    let node = |pod: &str| lab.field(&format!("pod/{pod}"), ".spec.nodeName");
+    let needed = ["h1".to_owned(), node("quorate-0")];
+    let lost = PODS[..3]
+        .iter()
+        .find(|pod| !needed.contains(&node(pod)))
+        .unwrap();
+    lab.kubectl("delete pdb openbao");
+    lab.power_off(&node(lost));
+    for pod in PODS[..3].iter().filter(|pod| *pod != lost) {
+        let mut reasons = (0..20)
+            .map(|_| refused_eviction(&lab, pod))
+            .inspect(|reason| eprintln!("{reason}"));
+        assert!(reasons.any(|reason| reason.contains("TooManyRequests") && reason.contains(lost)));
+    }
+}

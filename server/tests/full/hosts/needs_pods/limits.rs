@@ -1,0 +1,71 @@
+//! What the runner refuses in Kubernetes, and what other people do to a StatefulSet.
+
+use super::pods::HELM_UPGRADE;
+use crate::hosts::{
+    lab::Lab,
+    site::{Site, one_command},
+};
+
+/// It shows the namespace `staging` in place of `openbao`, as the context of another cluster would.
+const OTHER_CONTEXT: &str = r#"QUORATE_KUBECTL='f() { [ "$2" != --namespace ] || shift 3; kubectl --namespace staging "$@"; }; f'"#;
+
+#[test]
+fn pods_of_another_cluster_are_refused() {
+    let lab = Lab::start(&["pods-shamir"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    lab.run("ops", "helm install openbao /opt/lab/kubernetes/openbao --namespace staging --create-namespace && kubectl --namespace staging create secret generic openbao").success();
+    lab.until("kubectl --namespace staging exec openbao-0 -- bao operator init >/dev/null");
+    for job in [
+        "restart bao",
+        "replace bao openbao-0",
+        "resize bao --voters 5",
+    ] {
+        let refused = lab.run("ops", &format!("{OTHER_CONTEXT} {}", one_command(job)));
+        assert!(
+            refused.code == Some(3) && refused.stdout.contains("belongs to another cluster"),
+            "{refused:?}"
+        );
+    }
+    site.assert_refused("restart bao --expect reboot", "kubectl drain");
+    lab.run(
+        "ops",
+        &format!("{HELM_UPGRADE} --set server.updateStrategyType=RollingUpdate"),
+    )
+    .success();
+    site.assert_refused("restart bao --before true", "OnDelete");
+    assert_eq!(site.json("plans")["items"].as_array().unwrap().len(), 0);
+
+    // The prompt of the new member opens on the user's terminal.
+    site.person.kill();
+    let output = lab
+        .on_terminal(&one_command("replace bao openbao-2"))
+        .success();
+    assert!(output.contains("Enter an unseal key"), "{output}");
+    site.assert_pods(3);
+}
+
+#[test]
+fn plans_follow_a_scaling_by_helm() {
+    let lab = Lab::start(&["pods-auto"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    let id = site.json("resize bao --voters 5 --reason drill --yes")["id"].clone();
+    lab.run("ops", &format!("{HELM_UPGRADE} --set server.ha.replicas=5"))
+        .success();
+    lab.ctl(&format!("plan show {id} --wait")).success();
+    site.assert_pods(5);
+
+    // The data of removed members is no longer needed.
+    lab.run(
+        "ops",
+        &format!(
+            "{HELM_UPGRADE} --set server.persistentVolumeClaimRetentionPolicy.whenScaled=Delete"
+        ),
+    )
+    .success();
+    let output = site.run("resize bao --voters 3");
+    assert!(
+        output.contains("makes Kubernetes delete the claims of openbao-4"),
+        "{output}"
+    );
+    site.assert_pods(3);
+}

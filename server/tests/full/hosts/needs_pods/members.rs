@@ -1,0 +1,108 @@
+//! Restarts and changes of members in a StatefulSet, each with one command.
+
+use super::pods::{HELM_UPGRADE, PODS};
+use crate::hosts::{lab::Lab, site::Site};
+
+fn upgrades_restarts_and_replaces(row: &str) {
+    let lab = Lab::start(&[&format!("{row}@bao-2.6")]);
+    let mut site = Site::of(&lab, ["bao"]);
+    site.assert_refused("restart bao --version 2.7.2", "server.image.tag");
+    site.run(&format!(
+        "restart bao --version 2.7.2 --before '{HELM_UPGRADE} --set server.image.tag=bao'"
+    ));
+    let status = lab
+        .run(
+            "ops",
+            &format!("lab-client status bao {}", PODS[..3].join(" ")),
+        )
+        .success();
+    assert_eq!(status.matches(r#""version": "2.7.2""#).count(), 3);
+
+    let pods = || lab.field("pods", ".items[*].metadata.uid");
+    let before = pods();
+    let output = site.run("restart bao");
+    assert!(
+        output.contains("Context of kubectl: kubernetes-admin@lab"),
+        "{output}"
+    );
+    assert!(pods().split(' ').all(|pod| !before.contains(pod)));
+    eprintln!("Longest pause of writes: {:?}", site.stop_writers());
+    site.start_writers();
+
+    site.lose_volumes(&["openbao-1"]);
+    site.run("replace bao openbao-1");
+    site.assert_pods(3);
+    site.assert_pods_return(3);
+}
+
+#[test]
+fn shamir_pods_are_upgraded_restarted_and_replaced() {
+    upgrades_restarts_and_replaces("pods-shamir");
+}
+
+#[test]
+fn automatic_pods_are_upgraded_restarted_and_replaced() {
+    upgrades_restarts_and_replaces("pods-auto");
+}
+
+/// Returns all output.
+fn grows_shrinks_and_grows(row: &str) -> String {
+    let lab = Lab::start(&[row]);
+    let mut site = Site::of(&lab, ["bao"]);
+    let mut output = site.run("resize bao --voters 5");
+    assert!(
+        output.contains("Helm manages") && output.contains("server.ha.replicas to 5"),
+        "{output}"
+    );
+    lab.run("ops", &format!("{HELM_UPGRADE} --set server.ha.replicas=5"))
+        .success();
+    site.assert_pods(5);
+
+    let claims = lab.field("pvc", ".items[*].metadata.uid");
+    site.make_leader("openbao-4");
+    site.assert_refused(
+        "resize bao --voters 3 --remove openbao-1",
+        "openbao-0 to openbao-2",
+    );
+    output += &site.run("resize bao --voters 3");
+    assert!(
+        output.contains("Move leadership away from openbao-4"),
+        "{output}"
+    );
+    site.assert_pods(3);
+
+    output += &site.run("resize bao --voters 5");
+    eprintln!("Longest pause of writes: {:?}", site.stop_writers());
+    site.start_writers();
+    assert_eq!(lab.field("pvc", ".items[*].metadata.uid"), claims);
+    lab.kubectl("exec openbao-4 -- sh -c 'ls /openbao/data/.quorate/*/former/vault.db'");
+    site.assert_pods_return(5);
+    output
+}
+
+#[test]
+fn shamir_pods_grow_shrink_and_grow() {
+    grows_shrinks_and_grows("pods-shamir");
+}
+
+#[test]
+fn automatic_pods_grow_shrink_and_grow() {
+    let output = grows_shrinks_and_grows("pods-auto");
+    assert!(!output.contains("is sealed; waiting"), "{output}");
+}
+
+#[test]
+fn vault_replaces_a_crashing_pod() {
+    let lab = Lab::start(&["pods-vault"]);
+    let mut site = Site::of(&lab, ["vault"]);
+    let damage = "cd /openbao/data; rm vault.db; echo damaged >vault.db; (sleep 1; killall vault) >/dev/null 2>&1 &";
+    lab.kubectl(&format!("exec openbao-1 -- sh -c '{damage}'"));
+    lab.until("kubectl --namespace openbao get pod openbao-1 | grep CrashLoopBackOff");
+    site.await_view("vault", |view| view["quorum"]["participating"] == 2);
+    site.run("replace vault openbao-1");
+    assert_eq!(
+        lab.kubectl("exec openbao-1 -- sh -c 'cat /openbao/data/.quorate/*/former/vault.db'"),
+        "damaged\n"
+    );
+    site.assert_pods_return(3);
+}

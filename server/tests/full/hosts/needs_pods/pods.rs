@@ -1,0 +1,95 @@
+//! What tests do with the StatefulSet of a lab, and how they judge it.
+
+use quorate_test_base::wait;
+
+use crate::hosts::{lab::Lab, site::Site};
+
+pub const PODS: [&str; 5] = [
+    "openbao-0",
+    "openbao-1",
+    "openbao-2",
+    "openbao-3",
+    "openbao-4",
+];
+
+/// Add `--set` to it.
+pub const HELM_UPGRADE: &str =
+    "helm upgrade --namespace openbao openbao /opt/lab/kubernetes/openbao --reuse-values";
+
+impl Lab {
+    #[track_caller]
+    pub fn kubectl(&self, arguments: &str) -> String {
+        self.run("ops", &format!("kubectl --namespace openbao {arguments}"))
+            .success()
+    }
+
+    /// Empty if there is no such object.
+    #[track_caller]
+    pub fn field(&self, object: &str, path: &str) -> String {
+        self.kubectl(&format!(
+            "get {object} --ignore-not-found --output 'jsonpath={{{path}}}'"
+        ))
+    }
+
+    /// Repeats a line on `ops` until it succeeds.
+    #[track_caller]
+    pub fn until(&self, line: &str) {
+        wait::blocking_until(line, wait::seconds(300).every_ms(2_000), || {
+            self.run("ops", line).code == Some(0)
+        });
+    }
+}
+
+impl Site<'_, 1> {
+    /// Nothing starts before all of them are lost. Otherwise `retry_join` could heal the cluster.
+    pub fn lose_volumes(&self, pods: &[&str]) {
+        let claims: Vec<_> = pods.iter().map(|pod| format!("data-{pod}")).collect();
+        self.lab.kubectl("cordon h1 h2 h3");
+        self.lab
+            .kubectl(&format!("delete pvc --wait=false {}", claims.join(" ")));
+        self.lab.kubectl(&format!("delete pod {}", pods.join(" ")));
+        self.await_view(self.clusters[0], |view| {
+            view["quorum"]["answering"] == 3 - pods.len()
+                && view["verdict"] != "ok"
+                && (view["leader"]["status"] == "agreed") == (pods.len() == 1)
+        });
+        self.lab.kubectl("uncordon h1 h2 h3");
+    }
+
+    /// Exactly this many pods exist and vote, with all data, and no job has left anything temporary.
+    #[track_caller]
+    pub fn assert_pods(&mut self, count: usize) {
+        self.assert_members(&PODS[..count]);
+        let lab = self.lab;
+        assert_eq!(
+            lab.field("pods", ".items[*].metadata.name"),
+            PODS[..count].join(" ")
+        );
+        assert_eq!(
+            lab.field("pods", ".items[*].metadata.ownerReferences[0].name"),
+            vec!["openbao"; count].join(" ")
+        );
+        assert_eq!(
+            lab.field("sts/openbao", ".spec.replicas"),
+            count.to_string()
+        );
+        assert!(
+            !lab.field("sts/openbao", ".metadata.annotations")
+                .contains("quorate")
+        );
+    }
+
+    #[track_caller]
+    pub fn assert_pods_return(&mut self, count: usize) {
+        self.lab.kubectl("delete pods --all");
+        self.assert_pods(count);
+    }
+
+    /// OpenBao chooses the next leader itself.
+    pub fn make_leader(&self, pod: &str) {
+        self.lab.until(&format!(
+            r#"lab-client status bao {pod} | grep '"is_leader": true' || {{ quorate ctl transfer bao --reason drill --yes --wait; false; }}"#
+        ));
+        self.await_verdict(|verdict| verdict == "ok");
+    }
+}

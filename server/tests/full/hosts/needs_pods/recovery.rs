@@ -1,0 +1,115 @@
+//! Lost volumes and restored snapshots in a StatefulSet.
+
+use super::pods::{HELM_UPGRADE, PODS};
+use crate::hosts::{
+    lab::Lab,
+    site::{Site, one_command},
+};
+
+fn restores_and_recovers_from_each_pod(row: &str) {
+    let lab = Lab::start(&[row]);
+    let mut site = Site::of(&lab, ["bao"]);
+    site.losing_writes(|site| {
+        site.take_snapshots();
+        site.run("recover bao --from-snapshot latest");
+    });
+    site.assert_pods(3);
+    for survivor in &PODS[..3] {
+        let pod = || lab.field(&format!("pod/{survivor}"), ".metadata.uid");
+        let before = pod();
+        site.losing_writes(|site| {
+            let mut lost = PODS[..3].to_vec();
+            lost.retain(|pod| pod != survivor);
+            site.lose_volumes(&lost);
+            site.run("recover bao");
+        });
+        site.assert_pods(3);
+        assert_eq!(pod(), before, "the survivor was deleted");
+    }
+    assert_eq!(lab.field("sts/openbao", ".metadata.generation"), "1");
+    site.assert_pods_return(3);
+    assert_eq!(lab.get("bao", "late"), None);
+    lab.kubectl(
+        "exec openbao-2 -- sh -c 'ls /openbao/data/.quorate/recovered-*/former/raft/raft.db'",
+    );
+}
+
+#[test]
+fn shamir_cluster_recovers_from_each_pod() {
+    restores_and_recovers_from_each_pod("pods-shamir");
+}
+
+#[test]
+fn automatic_cluster_recovers_from_each_pod() {
+    restores_and_recovers_from_each_pod("pods-auto");
+}
+
+#[test]
+fn pasted_scripts_bring_back_a_deleted_survivor() {
+    let lab = Lab::start(&["pods-shamir"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    site.losing_writes(|site| {
+        site.lose_volumes(&PODS[..2]);
+        lab.kubectl("delete pod openbao-2");
+        site.await_view("bao", |view| view["quorum"]["answering"] == 0);
+        site.run_by_pasting("recover bao --from openbao-2");
+        let offer = site.json("plans")["items"][0]["next_steps"][0]["command"].clone();
+        assert!(
+            offer
+                .as_str()
+                .unwrap()
+                .contains("resize bao --voters 3 --run"),
+            "{offer}"
+        );
+        site.run_by_pasting("resize bao --voters 3");
+    });
+    site.assert_pods(3);
+    site.assert_pods_return(3);
+}
+
+#[test]
+fn interrupted_rebuild_returns_to_its_replicas() {
+    let lab = Lab::start(&["pods-auto"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    let rebuild = "recover bao --from-snapshot latest";
+    let replicas = || lab.field("sts/openbao", ".spec.replicas");
+    let interrupt_at = |count: &str| {
+        let mut runner = lab.spawn("ops", &one_command(rebuild));
+        while replicas() != count {
+            assert!(!runner.has_ended());
+        }
+        runner.kill();
+        runner.output()
+    };
+    site.losing_writes(|site| {
+        site.take_snapshots();
+        site.lose_volumes(&PODS[..3]);
+        let retention =
+            format!("{HELM_UPGRADE} --set server.persistentVolumeClaimRetentionPolicy.whenScaled");
+        lab.run("ops", &format!("{retention}=Delete")).success();
+        site.assert_refused(rebuild, "whenScaled to Retain");
+        lab.run("ops", &format!("{retention}=Retain")).success();
+
+        interrupt_at("1");
+        let id = site.json("plans")["items"][0]["id"].clone();
+        let cancelled = site.json(&format!("plan cancel {id}"));
+        for step in cancelled["next_steps"].as_array().unwrap() {
+            if step["text"].as_str().unwrap().contains("with your kubectl") {
+                site.paste("ops", step["command"].as_str().unwrap());
+            }
+        }
+        assert_eq!(replicas(), "3");
+
+        let output = interrupt_at("0");
+        let resume = output
+            .lines()
+            .find_map(|line| line.split_once("continue with: "));
+        lab.run("ops", resume.unwrap().1).success();
+    });
+    site.assert_pods_return(3);
+    assert_eq!(lab.get("bao", "late"), None);
+    assert_eq!(
+        lab.kubectl("exec openbao-0 -- sh -c 'ls -a /openbao/data | grep snap || true'"),
+        ""
+    );
+}
