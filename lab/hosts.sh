@@ -190,7 +190,7 @@ remove_host() {
 
 # Runs while the host has power. Its mounts are in a namespace of their own, so they end with it.
 power() {
-    local host=$STATE/hosts/$1 layers=$STATE/all:$IMAGE name status options=()
+    local host=$STATE/hosts/$1 layers=$STATE/all:$IMAGE name status options=(--capability=CAP_NET_ADMIN)
     if [ "$1" = ops ]; then ROWS=(); else layers=$STATE/members:$layers; fi
     echo $$ >"$CGROUP/$1/power/cgroup.procs"
     mount -t overlay overlay -o "lowerdir=$layers,upperdir=$host/upper,workdir=$host/work,redirect_dir=on" "$host/root"

@@ -2,7 +2,7 @@
 # What hosts.sh adds on this machine if its hosts are nodes of Kubernetes. There is no registry, so each node
 # starts with a store of containerd that has all images.
 
-NODE_PACKAGES=containerd,runc,containernetworking-plugins,nftables,catatonit,dumb-init,busybox-static
+NODE_PACKAGES=containerd,runc,containernetworking-plugins,nftables,catatonit,dumb-init,busybox-static,postgresql
 # The kubelet needs these of cgroup v1.
 CONTROLLERS=(cpu cpuacct cpuset memory devices freezer blkio pids)
 STORE=$TARGET/lab/containerd
@@ -66,19 +66,19 @@ add_image() {
 {"os": "linux", "architecture": "amd64", "config": $2,
  "rootfs": {"type": "layers", "diff_ids": ["sha256:$(openssl sha256 <layer | awk '{ print $2 }')"]}}
 END
-    echo "[{\"RepoTags\": [\"lab.test/$1\"], \"Config\": \"config\", \"Layers\": [\"layer\"]}]" >manifest.json
+    echo "[{\"RepoTags\": [\"$1\"], \"Config\": \"config\", \"Layers\": [\"layer\"]}]" >manifest.json
     tar -c manifest.json config layer | store images import -
     rm -r root layer config manifest.json
 }
 
-# NAME TOOL PROGRAM. Like the makers' images, it has BusyBox, and dumb-init as the parent of the server.
+# TOOL PROGRAM. Like the makers' images, it has BusyBox, and dumb-init as the parent of the server.
 add_bao_image() {
     local applet
     install -D "$IMAGE/bin/busybox" root/bin/busybox
     for applet in $(root/bin/busybox --list); do [ -e "root/bin/$applet" ] || ln -s busybox "root/bin/$applet"; done
     install -d -m 1777 root/tmp
     printf '%s\n' '#!/usr/local/bin/dumb-init /bin/sh' 'exec "$@"' | install -D /dev/stdin root/usr/local/bin/docker-entrypoint.sh
-    add_image "$1" '{}' "$TARGET/tools/$2=$3" "$IMAGE"/usr/bin/{dumb-init=dumb-init,flock=flock}
+    add_image "lab.test/openbao:$1" '{}' "$TARGET/tools/$1=$2" "$IMAGE"/usr/bin/{dumb-init=dumb-init,flock=flock}
 }
 
 fill_store() (
@@ -89,16 +89,21 @@ fill_store() (
     trap 'kill $!; wait; rm -rf "$STORE.part"' EXIT
     retry store version
     if [ ! -e "$STORE/filled" ]; then
-        add_image pause:1 '{"Entrypoint": ["/usr/local/bin/catatonit", "-P"]}' "$IMAGE/usr/bin/catatonit=catatonit"
+        add_image lab.test/pause:1 '{"Entrypoint": ["/usr/local/bin/catatonit", "-P"]}' "$IMAGE/usr/bin/catatonit=catatonit"
         for name in kube-{apiserver,controller-manager,scheduler}; do
-            add_image "$name:$("$KUBERNETES/kubeadm" version -o short)" '{}' "$KUBERNETES/$name=$name"
+            add_image "lab.test/$name:$("$KUBERNETES/kubeadm" version -o short)" '{}' "$KUBERNETES/$name=$name"
         done
-        add_image etcd:3.6.0 '{}' "$TARGET"/tools/{etcd-3.6=etcd,etcdutl=etcdutl}
-        add_bao_image openbao:bao bao bao
-        add_bao_image openbao:bao-2.6 bao-2.6 bao
-        add_bao_image openbao:vault vault vault
+        add_image lab.test/etcd:3.6.0 '{}' "$TARGET"/tools/{etcd-3.6=etcd,etcdutl=etcdutl}
+        add_bao_image bao bao
+        add_bao_image bao-2.6 bao
+        add_bao_image vault vault
     fi
     store images import "$TARGET/lab/quorate.oci.tar"
+    # What the Dockerfile for restore tests in docs/kubernetes.md builds.
+    install -D "$TARGET/tools/bao" root/usr/bin/bao
+    layer=$(tar -xOf "$TARGET/lab/quorate.oci.tar" manifest.json | grep -oP '"Layers":\["\K[^"]*')
+    tar -xOf "$TARGET/lab/quorate.oci.tar" "$layer" | tar -xC root
+    add_image registry.example.com/quorate-bao:0.1.0 '{}'
     touch "$STORE/filled"
 )
 
@@ -112,7 +117,7 @@ create_node_layers() (
     local all=$STATE/all name
     for name in kubectl helm coredns; do link_tool $name "$all/usr/local/bin/$name"; done
     cp --link "$KUBERNETES"/{kubeadm,kubelet,kube-proxy} "$all/usr/local/bin/"
-    ln -s /dev/null "$all/etc/systemd/system/containerd.service"
+    for name in containerd postgresql; do ln -s /dev/null "$all/etc/systemd/system/$name.service"; done
     echo "nameserver $(address ops)" >"$all/etc/resolv.conf"
     # A client tries the next API server if one refuses its connection.
     for name in h{1..3}; do echo "$(address "$name") api.lab.test"; done >>"$all/etc/hosts"

@@ -33,7 +33,7 @@ END
 END
     rm /etc/systemd/system/containerd.service
     write_service containerd /opt/lab/kubernetes/as-node.sh containerd
-    write_service kubelet /opt/lab/kubernetes/as-node.sh kubelet --config=/var/lib/kubelet/config.yaml \
+    write_service kubelet /opt/lab/kubernetes/as-node.sh kubelet --housekeeping-interval=30s --config=/var/lib/kubelet/config.yaml \
         --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf
     write_service kube-proxy /usr/local/bin/kube-proxy --kubeconfig=/home/admin/.kube/config --proxy-mode=nftables \
         --cluster-cidr=10.78.0.0/16 --{oom-score-adj,conntrack-max-per-core,conntrack-tcp-timeout-{established,close-wait}}=0
@@ -117,4 +117,15 @@ fetch_etcd_certificates() {
     cp healthcheck-client.key ~/tls.key
     sudo cp ca.crt "$CA"
     echo 'https://10.77.0.1{}:2379' >~/.member-url
+}
+
+# As admin on ops. Pods reach it at the URL in ~/database.url.
+start_postgresql() {
+    password=$(openssl rand -hex 16)
+    settings=$(echo /etc/postgresql/*/main)
+    echo "listen_addresses = '*'" | sudo tee -a "$settings/postgresql.conf"
+    echo 'host quorate quorate 10.78.0.0/16 scram-sha-256' | sudo tee -a "$settings/pg_hba.conf"
+    sudo pg_ctlcluster --skip-systemctl-redirect "$(ls /etc/postgresql)" main start
+    sudo -u postgres psql <<<"CREATE USER quorate PASSWORD '$password'; CREATE DATABASE quorate OWNER quorate;"
+    echo "postgres://quorate:$password@10.77.0.10:$(pg_lsclusters --no-header | awk '{ print $3 }')/quorate" >~/database.url
 }

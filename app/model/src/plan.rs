@@ -339,6 +339,24 @@ impl Plan {
 }
 
 impl PlanStep {
+    /// Its member in a sentence. A pod has its name there, in place of a random ID or an address.
+    #[must_use]
+    pub fn label(&self) -> &str {
+        let name = self.member.as_deref().unwrap_or_default();
+        let host = self.host.as_deref().unwrap_or_default();
+        let pod = crate::host::pod_or_host(host);
+        let is_pod = pod != host
+            || self
+                .machine_task
+                .as_ref()
+                .is_some_and(|task| task.identity.is_some());
+        if is_pod && (name.contains('/') || MemberId::from(name).is_generated(name)) {
+            pod
+        } else {
+            name
+        }
+    }
+
     /// Whether it is one of the steps that bring in the new member of `addition`. The member that
     /// leaves may have the same name.
     pub fn brings_in_member_of(&self, addition: &Self) -> bool {

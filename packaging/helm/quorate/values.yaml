@@ -131,6 +131,8 @@ restoreTests:
   #   schedule: "30 4 * * *"
   #   # Mounted like `secrets` above. A test gets only these: the keys of the storage, and of the snapshots.
   #   secrets: [backups, snapshot-identity]
+  #   # Names of extraVolumes with a storage. The test then runs on the node of Quorate.
+  #   volumes: [backups]
   #   # More options of `quorate snapshot test`.
   #   options: [--identity, /run/secrets/snapshot-identity/key]
   timeZone: Etc/UTC

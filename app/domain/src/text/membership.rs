@@ -397,7 +397,7 @@ pub fn may_displace_voter(backend: &str, ends_majority: bool) -> String {
 
 #[must_use]
 pub fn displacement_ends_majority(away: &MemberView) -> String {
-    let name = &away.name;
+    let name = away.label();
     let step = bring_back(away);
     format!("Without {name}, a new node with a voter's ID would end the majority. {step}")
 }

@@ -282,7 +282,7 @@ pub(crate) fn newest_patch_first(series: &str) -> String {
 }
 
 pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String> {
-    let name = step.member.as_deref().unwrap_or_default();
+    let name = step.label();
     let not_now = if step.task == Task::Restart {
         format!("Do not restart {name} now. ")
     } else if matches!(step.task, Task::StartNode { .. }) {
@@ -320,7 +320,7 @@ pub(crate) fn wait_reason(reason: &WaitReason, step: &PlanStep) -> Option<String
 
 pub(crate) fn stop_reason(reason: &StopReason, step: &PlanStep) -> String {
     let what = &step.text;
-    let name = step.member.as_deref().unwrap_or_default();
+    let name = step.label();
     match reason {
         StopReason::UnknownResult(outcome) => format!(
             "The result of \"{what}\" is unknown. {outcome} Resuming requests it again, unless the cluster shows it by then."

@@ -300,7 +300,7 @@ pub(crate) fn needs_new_credential() -> String {
 }
 
 pub(crate) fn awaits_unseal(step: &PlanStep, state: NodeState) -> String {
-    let name = step.member.as_deref().unwrap_or_default();
+    let name = step.label();
     match state {
         NodeState::Sealed => format!(
             "{name} unseals itself. If it stays sealed, its log has the cause, such as another key than the original one."

@@ -1,6 +1,7 @@
 {{- $all := .Values.restoreTests -}}
 {{- $hasAuthority := and .Values.tls.secretName .Values.tls.caKey -}}
 {{- range $all.tests }}
+{{- $volumes := .volumes | default list }}
 ---
 apiVersion: batch/v1
 kind: CronJob
@@ -26,6 +27,15 @@ spec:
           {{- include "quorate.pod" $ | nindent 10 }}
           serviceAccountName: {{ include "quorate.name" $ }}
           restartPolicy: Never
+          {{- if $volumes }}
+          # Most volumes can be mounted on only one node.
+          affinity:
+            podAffinity:
+              requiredDuringSchedulingIgnoredDuringExecution:
+                - topologyKey: kubernetes.io/hostname
+                  labelSelector:
+                    matchLabels: {{- include "quorate.serverLabels" $ | nindent 22 }}
+          {{- end }}
           containers:
             - name: restore-test
               image: {{ quote .image }}
@@ -65,6 +75,11 @@ spec:
                 - name: tmp
                   mountPath: /tmp
                 {{- include "quorate.mounts" .secrets | nindent 16 }}
+                {{- range $.Values.extraVolumeMounts }}
+                {{- if has .name $volumes }}
+                - {{ merge (dict "readOnly" true) . | toJson }}
+                {{- end }}
+                {{- end }}
                 {{- if $hasAuthority }}
                 - name: authority
                   mountPath: /run/quorate/authority
@@ -75,6 +90,11 @@ spec:
             - name: tmp
               emptyDir:
                 sizeLimit: {{ $all.workSize }}
+            {{- range $.Values.extraVolumes }}
+            {{- if has .name $volumes }}
+            - {{ toJson . }}
+            {{- end }}
+            {{- end }}
             {{- range $index, $name := .secrets }}
             {{- include "quorate.secretVolume" (dict "volume" (print "secret-" $index) "secretName" $name) | nindent 12 }}
             {{- end }}

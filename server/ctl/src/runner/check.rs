@@ -181,8 +181,14 @@ impl Job {
                 && (task.member.is_new || matches!(task.action, MachineAction::Join { .. }))
                 && moves_data(&task.action)
             {
+                // Only a running pod shows what is in its claim.
+                let has = if installation.pod.is_some() && !installation.is_running {
+                    "may have"
+                } else {
+                    "has"
+                };
                 output::print_error(format!(
-                    "  warning: {host} has data in {}. It will be moved aside.",
+                    "  warning: {host} {has} data in {}. It will be moved aside.",
                     installation.data_dir
                 ));
             }

@@ -27,8 +27,8 @@ pub async fn prompt(shell: &Shell, target: &Target<'_>, task: &MachineTask) {
     let address = member.api_address.as_deref().unwrap_or("its own address");
     loop {
         output::print_error(format!(
-            "quorate: {} on {} is sealed. Enter an unseal key for {address}.",
-            member.name, member.host
+            "quorate: {} is sealed. Enter an unseal key for {address}.",
+            subject(task)
         ));
         let mut saved = SavedTerminal(tcgetattr(io::stdin()).ok());
         let result = shell.run_on_terminal(&member.host, script.body()).await;
@@ -50,9 +50,16 @@ pub async fn prompt(shell: &Shell, target: &Target<'_>, task: &MachineTask) {
 /// What to print while somebody else must unseal the member.
 pub fn request(task: &MachineTask) -> String {
     format!(
-        "{} on {} is sealed; waiting until somebody has unsealed it",
-        task.member.name, task.member.host
+        "{} is sealed; waiting until somebody has unsealed it",
+        subject(task)
     )
+}
+
+fn subject(task: &MachineTask) -> String {
+    match task.identity {
+        Some(_) => task.member.host.clone(),
+        None => format!("{} on {}", task.member.name, task.member.host),
+    }
 }
 
 /// An `ssh` that is killed leaves the terminal raw.

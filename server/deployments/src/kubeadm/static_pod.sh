@@ -82,7 +82,7 @@ keep_member_off() {
 }
 
 report_kept_off() {
-  say "etcd and its API server stay off while their manifests are in $KEPT_OFF. To give up this machine, run kubeadm reset."
+  say "etcd and its API server stay off while their manifests are in $KEPT_OFF."
 }
 
 # Takes the process that must have ended. The kubelet waits up to five minutes after a crash.

@@ -12,12 +12,12 @@ of_set() {
   namespaced get statefulset "$STATEFULSET" --output "jsonpath=$1"
 }
 
-# Takes what it waits for, and a condition.
+# Takes what it waits for, a condition, and seconds.
 await_condition() {
-  end=$(($(date +%s) + 300))
+  end=$(($(date +%s) + ${3:-300}))
   until "$2"; do
     [ "$(date +%s)" -lt "$end" ] || fail "Timeout: $1. For the cause, run: kubectl --namespace $NAMESPACE events"
-    sleep 1
+    sleep 2
   done
 }
 
@@ -116,7 +116,7 @@ delete_pod() {
   doomed=$POD_UID
   [ -n "$doomed" ] || return 0
   [ -n "$DELETED_AT" ] || namespaced delete pod "$POD" --ignore-not-found --wait=false >/dev/null || exit
-  (await_condition "$POD does not end" is_pod_gone) || fail_on_node
+  (await_condition "$POD does not end" is_pod_gone 120) || fail_on_node
   read_pod
 }
 

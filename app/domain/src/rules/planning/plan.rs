@@ -219,7 +219,7 @@ fn assemble_recovery(
     let count = u32::try_from(voters.len()).unwrap_or(u32::MAX);
     let members = recovery.members.iter().map(|member| PictureMember {
         id: member.id.clone(),
-        name: member.name.clone(),
+        name: member.label().to_owned(),
         role: member.role,
         state: MemberState::InStep,
         zone: member.zone.clone(),

@@ -158,7 +158,7 @@ impl Checks<'_> {
         if let Some((older, version)) =
             versions.find(|(_, version)| Release::parse(version) < Release::parse(newest))
         {
-            let text = text::target_is_older(&older.name, version, newest);
+            let text = text::target_is_older(older.label(), version, newest);
             // A leader with damaged data is the greater danger.
             if view.is_unsafe(&leader.id) {
                 self.warn(ReasonCode::TargetOlder, text)

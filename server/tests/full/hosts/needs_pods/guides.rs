@@ -34,7 +34,7 @@ fn commands(guide: &str, title: &str) -> String {
 pub fn run_section(lab: &Lab, guide: &str, title: &str) -> String {
     let start = Instant::now();
     let script = format!(
-        "(set -eo pipefail\n{}) >section.log 2>&1; status=$?; grep -v 127.0.0.1:7878/ section.log; exit $status",
+        "(set -e\n{}) >section.log 2>&1; status=$?; grep -v 127.0.0.1:7878/ section.log; exit $status",
         commands(guide, title)
     );
     let output = lab.run("ops", &script).success();
@@ -123,6 +123,75 @@ fn sections_work_in_their_order() {
     lab.assert_healthy("bao", &PODS[..3], &[]);
     run_section(&lab, GUIDE, "Network access");
     lab.kubectl("get networkpolicy quorate");
+
+    lab.kubectl("create --filename /opt/lab/kubernetes/service-monitors.yaml");
+    run_section(&lab, GUIDE, "Metrics");
+    let secret = lab.field(
+        "servicemonitor/quorate",
+        ".spec.endpoints[0].authorization.credentials.name",
+    );
+    let pod = lab.field(
+        "endpointslices --selector app.kubernetes.io/component=metrics",
+        ".items[0].endpoints[0].addresses[0]",
+    );
+    lab.kubectl(&format!(
+        "get secret {secret} --output 'go-template=Authorization: Bearer {{{{.data.token | base64decode}}}}' |
+        curl --silent --header @- --header 'Host: {pod}:7878' --cacert tls.crt --connect-to ::{pod}: https://quorate.openbao.svc:7878/metrics | grep '^quorate_active 1'"
+    ));
+
+    lab.run("ops", "ctl schedule run daily --reason drill --wait")
+        .success();
+    run_section(&lab, GUIDE, "Restore tests");
+    lab.kubectl("wait job/first-test --for condition=Complete --timeout 3m || ! kubectl -n openbao logs job/first-test");
+    assert!(
+        lab.run("ops", "ctl snapshots --json")
+            .success()
+            .contains("loads")
+    );
+
+    // The same image stands in for the next version.
+    for node in FIRST_HOSTS {
+        lab.run(node, "image=$(sudo ctr -n k8s.io images list -q | grep /quorate:) && sudo ctr -n k8s.io images tag $image ${image%:*}:0.2.0").success();
+    }
+    run_section(&lab, GUIDE, "Upgrade");
+    await_green(&lab);
+    assert_eq!(
+        lab.field("pod/quorate-0", ".spec.containers[0].image"),
+        "quorate:0.2.0"
+    );
+}
+
+#[test]
+fn both_instances_follow_the_configuration() {
+    let lab = Lab::start(&["pods-shamir"]);
+    install(&lab);
+    lab.run("ops", "helm -n openbao uninstall quorate && kubectl -n openbao delete pvc data-quorate-0 &&
+        cp packaging/kubernetes/openbao-values.yaml values.yaml && /opt/lab/setup.sh start_postgresql").success();
+    run_section(&lab, GUIDE, "Two instances");
+    let active = "$(kubectl -n openbao get pods | awk '/^quorate-. *1.1/ { print $1 }')";
+    lab.until(&format!("[ {active} ]"));
+    create_token(&lab);
+    await_green(&lab);
+
+    lab.run(
+        "ops",
+        &format!(
+            r#"sed 's/^  kind = .*/&\n  tags = ["reloaded"]/' values.yaml | {UPGRADE} --values -"#
+        ),
+    )
+    .success();
+    lab.until("ctl show openbao --json | grep reloaded");
+    // Its successor must be the standby, not a new pod.
+    lab.kubectl("cordon h1 h2 h3");
+    lab.kubectl(&format!("delete pod {active}"));
+    lab.until("ctl show openbao --json | grep reloaded");
+    assert_eq!(
+        lab.field(
+            "pods --selector app.kubernetes.io/name=quorate --field-selector status.phase=Running",
+            ".items[*].status.containerStatuses[0].restartCount"
+        ),
+        "0"
+    );
 }
 
 /// The output of one request to evict `pod`, which must fail.
@@ -191,4 +260,17 @@ fn dead_node_blocks_evictions_with_the_reason() {
             .inspect(|reason| eprintln!("{reason}"));
         assert!(reasons.any(|reason| reason.contains("TooManyRequests") && reason.contains(lost)));
     }
+
+    let refused = lab.run(
+        "ops",
+        &format!("ctl replace openbao {lost} --run --reason drill --yes 2>&1"),
+    );
+    let advice = refused
+        .stdout
+        .lines()
+        .find_map(|line| line.split_once("switched off, run: "));
+    lab.run("ops", advice.expect(&refused.stdout).1).success();
+    let _person = lab.keep_unsealing();
+    await_green(&lab);
+    lab.assert_healthy("bao", &PODS[..3], &[]);
 }

@@ -1,5 +1,7 @@
 //! What the runner refuses in Kubernetes, and what other people do to a StatefulSet.
 
+use serde_json::Value;
+
 use super::pods::HELM_UPGRADE;
 use crate::hosts::{
     lab::Lab,
@@ -42,6 +44,23 @@ fn pods_of_another_cluster_are_refused() {
         .success();
     assert!(output.contains("Enter an unseal key"), "{output}");
     site.assert_pods(3);
+
+    lab.ctl("remove bao openbao-2 --reason drill --yes --wait")
+        .success();
+    let advice = |view: &Value| {
+        let steps = view["issues"]
+            .as_array()?
+            .iter()
+            .flat_map(|issue| issue["next_steps"].as_array().unwrap());
+        steps
+            .filter_map(|step| step["command"].as_str())
+            .find(|command| command.contains("kubectl"))
+            .map(str::to_owned)
+    };
+    let view = site.await_view("bao", |view| advice(view).is_some());
+    site.paste("ops", &advice(&view).unwrap());
+    lab.kubectl("exec openbao-2 -- bao status | grep 'Initialized *false'");
+    site.await_view("bao", |view| advice(view).is_none());
 }
 
 #[test]

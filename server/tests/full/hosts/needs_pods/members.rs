@@ -59,7 +59,9 @@ fn grows_shrinks_and_grows(row: &str) -> String {
     site.assert_pods(5);
 
     let claims = lab.field("pvc", ".items[*].metadata.uid");
-    site.make_leader("openbao-4");
+    site.make_last_pod_leader();
+    site.stop_writers();
+    site.start_writers();
     site.assert_refused(
         "resize bao --voters 3 --remove openbao-1",
         "openbao-0 to openbao-2",

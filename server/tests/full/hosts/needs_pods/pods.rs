@@ -85,11 +85,18 @@ impl Site<'_, 1> {
         self.assert_pods(count);
     }
 
-    /// OpenBao chooses the next leader itself.
-    pub fn make_leader(&self, pod: &str) {
-        self.lab.until(&format!(
-            r#"lab-client status bao {pod} | grep '"is_leader": true' || {{ quorate ctl transfer bao --reason drill --yes --wait; false; }}"#
-        ));
+    /// A transfer would always choose one of the first members, so all others freeze in turn until it wins an election.
+    pub fn make_last_pod_leader(&self) {
+        self.lab.until(r#"
+            signal() { for pod in $frozen; do kubectl --namespace openbao exec openbao-$pod -- killall -$1 bao; done; }
+            leader() { curl --silent --insecure --max-time 2 $(sed s/{}/4/ .member-url)/v1/sys/leader | grep -oP 'openbao-\K\d'; }
+            old=$(leader) || exit
+            [ $old != 4 ] || exit 0
+            frozen="$(((old + 1) % 4)) $old"
+            signal STOP
+            until leader | grep -v $old; do sleep 1; done
+            signal CONT
+            false"#);
         self.await_verdict(|verdict| verdict == "ok");
     }
 }

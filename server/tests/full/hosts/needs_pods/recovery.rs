@@ -45,7 +45,7 @@ fn automatic_cluster_recovers_from_each_pod() {
 }
 
 #[test]
-fn pasted_scripts_bring_back_a_deleted_survivor() {
+fn pasted_recoveries_create_the_survivor_and_can_be_undone() {
     let lab = Lab::start(&["pods-shamir"]);
     let mut site = Site::of(&lab, ["bao"]);
     site.losing_writes(|site| {
@@ -64,6 +64,21 @@ fn pasted_scripts_bring_back_a_deleted_survivor() {
         site.run_by_pasting("resize bao --voters 3");
     });
     site.assert_pods(3);
+
+    // The others were only scaled away, so this recovery is a mistake.
+    site.losing_writes(|site| {
+        lab.kubectl("scale sts/openbao --replicas 1");
+        site.await_view("bao", |view| {
+            view["quorum"]["answering"] == 1 && view["leader"]["status"] != "agreed"
+        });
+        site.run_by_pasting("recover bao");
+        lab.put("bao", "late", "written");
+        let id = &site.json("plans")["items"][0]["id"];
+        site.run(&format!(
+            "recover bao --undo {id} --with openbao-1 openbao-2"
+        ));
+    });
+    assert_eq!(lab.get("bao", "late"), None);
     site.assert_pods_return(3);
 }
 

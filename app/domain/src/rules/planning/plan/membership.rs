@@ -312,6 +312,14 @@ impl Draft<'_> {
             // The next new member lists it by this name.
             if rules.join == JoinMethod::AddThenStart {
                 added.name = join.member.name;
+            } else if let Some(pod) = self
+                .registration
+                .hosts
+                .deployment
+                .stateful_set()
+                .and_then(|set| set.pod_of(&who.address))
+            {
+                added.name = pod;
             }
         }
         Ok((who, id))

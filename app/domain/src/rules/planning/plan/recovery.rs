@@ -147,7 +147,7 @@ pub fn plan(goal: &Goal, situation: &RecoverySituation<'_>) -> Result<Plan, Vec<
             .issue_about(IssueCode::RaftAddressUnreachable, &member.id)
             .is_some()
         {
-            let text = text::address_seems_dead(&member.name, &member.address);
+            let text = text::address_seems_dead(member.label(), &member.address);
             checks.push(Check::new(Level::Refuse, ReasonCode::InvalidGoal, text));
         }
     }
@@ -207,7 +207,7 @@ fn choose<'a>(
                 .collect()
         };
         let by_id = with(&|member| member.id.as_str() == name);
-        let mut named = with(&|member| member.name == name);
+        let mut named = with(&|member| member.name == name || member.label() == name);
         if named.is_empty() {
             let on_host = situation.view.members_matching(name);
             named = with(&|member| on_host.iter().any(|listed| listed.id == member.id));
@@ -318,9 +318,7 @@ impl Choice<'_> {
                 add(Level::Warn, ReasonCode::LosesWrites, text);
             }
             let sealed = self.survivors.iter().filter(|survivor| survivor.is_sealed);
-            let sealed: Vec<&str> = sealed
-                .map(|survivor| survivor.member.name.as_str())
-                .collect();
+            let sealed: Vec<&str> = sealed.map(|survivor| survivor.member.label()).collect();
             if !sealed.is_empty() {
                 add(
                     Level::Warn,
@@ -357,7 +355,7 @@ impl Choice<'_> {
         options: &RecoveryOptions,
     ) -> Result<Vec<Check>, Vec<Check>> {
         let view = self.situation.view;
-        let name = &survivor.member.name;
+        let name = survivor.member.label();
         if survivor.member.role == Role::Witness {
             return Err(invalid(text::witness_has_no_data(name)));
         }

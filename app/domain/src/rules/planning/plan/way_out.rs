@@ -50,7 +50,7 @@ fn next_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
         let has_healed = recovery.was_lost
             && super::recovery::has_leader(view)
             && (!plan.has_begun_to_rewrite() || !back.is_empty());
-        let retired: Vec<&str> = retired.iter().map(|member| member.name.as_str()).collect();
+        let retired: Vec<&str> = retired.iter().map(|member| member.label()).collect();
         // The retired pods of a StatefulSet are empty by then.
         let must_stay_off = evidence
             .registration
@@ -103,7 +103,7 @@ fn next_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     } else {
         let leaving = remains.leaving.iter();
         steps.extend(
-            leaving.map(|member| text::finish_by_removing(view, &member.name, remove(member))),
+            leaving.map(|member| text::finish_by_removing(view, member.label(), remove(member))),
         );
     }
     let mut later = plan.steps.iter().skip(at);
@@ -112,7 +112,7 @@ fn next_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     }
     let learners = remains.learners.iter();
     steps.extend(
-        learners.map(|learner| text::go_back_by_removing(view, &learner.name, remove(learner))),
+        learners.map(|learner| text::go_back_by_removing(view, learner.label(), remove(learner))),
     );
     steps
 }
@@ -318,7 +318,7 @@ fn end_own_maintenance(plan: &Plan, current: &PlanStep, view: &ClusterView) -> O
                 .iter()
                 .any(|step| step.maintenance.as_ref() == Some(&reservation.id))
     })?;
-    Some(text::end_maintenance(view.name_of(&own.member), &own.id))
+    Some(text::end_maintenance(view.label_of(&own.member), &own.id))
 }
 
 /// What a change of membership has not done yet, in the group of its current step.

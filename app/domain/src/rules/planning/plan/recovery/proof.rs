@@ -38,7 +38,7 @@ pub fn contradiction(plan: &Plan, evidence: &StepEvidence<'_>) -> Option<String>
         return None;
     };
     let nodes = Nodes::new(plan, plan.recovery.as_deref()?, evidence);
-    let name = current.member.as_deref()?;
+    let name = current.label();
     let address = address.as_deref()?;
     let state = nodes.at(address)?.state;
     match step {
@@ -222,7 +222,7 @@ impl<'a> Nodes<'a> {
             .filter(|(member, probe)| {
                 self.is_cleared(member) && probe.state.has_data(self.view.kind)
             })
-            .map(|(member, _)| member.name.as_str())
+            .map(|(member, _)| member.label())
             .collect()
     }
 
@@ -317,7 +317,7 @@ impl<'a> Nodes<'a> {
                 Some(probe) if probe.state == NodeState::Denied => return Err(Mismatch::Denied),
                 // It may have been down before. The usual issues report it.
                 _ if recovery.method == RecoveryMethod::Restore => {}
-                _ => return Err(Mismatch::NotRunning(member.name.clone())),
+                _ => return Err(Mismatch::NotRunning(member.label().to_owned())),
             }
         }
         if recovery.proof == RecoveryProof::FormerData {
@@ -372,7 +372,7 @@ impl<'a> Nodes<'a> {
                 || is_below(probe.index, former.index)
                 || is_below(probe.revision, former.revision);
             if has_other_id || (is_leader && has_other_data) {
-                return Err(Mismatch::NotSwitchedBack(member.name.clone()));
+                return Err(Mismatch::NotSwitchedBack(member.label().to_owned()));
             }
             leader = leader.or(is_leader.then_some(probe));
         }
@@ -387,7 +387,7 @@ impl<'a> Nodes<'a> {
 
     fn compare_data(&self, member: &Member, probe: &NodeProbe) -> Result<(), Mismatch> {
         let recovery = self.recovery;
-        let name = member.name.clone();
+        let name = member.label().to_owned();
         match &recovery.proof {
             RecoveryProof::ClusterId(id) if probe.cluster_id.as_ref() != Some(id) => {
                 return Err(Mismatch::NotPlannedId(name));

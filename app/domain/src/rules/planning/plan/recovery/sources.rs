@@ -97,7 +97,7 @@ fn of_member(survivor: &Survivor, highest: Option<u64>) -> RecoverySource {
             Role::Voter | Role::Witness => SourceKind::Voter,
         },
         id: member.id.to_string(),
-        name: member.name.clone(),
+        name: member.label().to_owned(),
         state: text::source_state(member.role, survivor.is_responding, survivor.is_sealed),
         loss: text::member_loss(loses_entries, survivor.index),
         is_available: survivor.is_responding,

@@ -128,6 +128,10 @@ fn is_among(node: &Member, nodes: &[Member]) -> bool {
         .any(|other| other.api_address == node.api_address)
 }
 
+fn is_named(member: &Member, name: &str) -> bool {
+    member.name == name || member.label() == name
+}
+
 fn responds(view: &ClusterView, member: &Member) -> bool {
     view.member(&member.id)
         .is_some_and(|member| member.answering)
@@ -139,7 +143,7 @@ fn returning(way_back: &WayBack, view: &ClusterView, with: &[String]) -> Vec<Mem
     members.retain(|member| {
         !way_back.absent.contains(&member.id)
             || responds(view, member)
-            || with.contains(&member.name)
+            || with.iter().any(|name| is_named(member, name))
     });
     members
 }
@@ -330,7 +334,12 @@ pub(super) fn plan(
 ) -> Result<Plan, Vec<Check>> {
     let view = situation.view;
     let (latest, way_back) = find(id, situation).map_err(invalid)?;
-    let is_unknown = |name: &&String| way_back.members.iter().all(|member| member.name != **name);
+    let is_unknown = |name: &&String| {
+        way_back
+            .members
+            .iter()
+            .all(|member| !is_named(member, name))
+    };
     if let Some(name) = goal.with().iter().find(is_unknown) {
         return Err(invalid(words::no_former_member(name)));
     }
