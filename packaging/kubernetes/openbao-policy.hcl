@@ -5,7 +5,6 @@ path "sys/ha-status"                            { capabilities = ["read"] }
 path "sys/metrics"                              { capabilities = ["read"] }
 
 # For changes. Without these lines, the buttons are disabled.
-# To restore snapshots into the running cluster, add "update" to the first one. The token can then replace all data.
 path "sys/storage/raft/snapshot"                { capabilities = ["read"] }
 path "sys/storage/raft/promote"                 { capabilities = ["update"] }
 path "sys/storage/raft/demote"                  { capabilities = ["update"] }

@@ -49,6 +49,12 @@ impl Script {
         &self.body
     }
 
+    /// Like [`Self::body`], for a check before the user has confirmed. It does not even create a temporary pod.
+    #[must_use]
+    pub fn preview(&self) -> String {
+        format!("is_preview=true\n{}", self.body)
+    }
+
     /// A template is missing, or a value is not plain. The script fails until a person fills it in.
     #[must_use]
     pub fn has_placeholder(&self) -> bool {

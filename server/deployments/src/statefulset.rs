@@ -9,7 +9,6 @@ use crate::{
 };
 
 const REMEDY: &str = "Use --run, which inspects the pods. To paste, cancel the plan, run `quorate ctl inspect CLUSTER` as an administrator, and plan again.";
-const KEEP_NEW_DATA: &str = r#"in_pod "$POD" begin_job keep_new_data"#;
 
 /// The two parts of a script.
 struct Parts {
@@ -66,12 +65,7 @@ const fn calls(action: &MachineAction) -> Option<(Calls, Calls)> {
         ),
         MachineAction::Join { .. } => (
             &["check_can_scale", "check_volume"],
-            &[
-                "change_volume move_aside",
-                "scale_back",
-                "start_pod",
-                KEEP_NEW_DATA,
-            ],
+            &["empty_volume", "scale_back", "start_pod"],
         ),
         MachineAction::RequestJoin { .. } => (&[], &[r#"in_pod "$POD" join_leader"#]),
         MachineAction::ScaleDown { .. } => (
@@ -82,7 +76,7 @@ const fn calls(action: &MachineAction) -> Option<(Calls, Calls)> {
             ],
             &["scale_down"],
         ),
-        MachineAction::Retire => (&["check_volume"], &["change_volume move_aside"]),
+        MachineAction::Retire => (&["check_can_scale", "check_volume"], &["empty_volume"]),
         MachineAction::WritePeers { .. } => (
             &["require_claim", "check_volume check_survivor"],
             &[
@@ -101,26 +95,21 @@ const fn calls(action: &MachineAction) -> Option<(Calls, Calls)> {
         MachineAction::Unseal { .. } => (&[], &[]),
         // With `retry_join`, other pods would join the node while it has temporary keys.
         MachineAction::Empty => (
-            &["check_claims_stay", "check_volume"],
-            &[
-                "scale_down_for_now 1",
-                "change_volume move_aside",
-                "start_pod",
-                KEEP_NEW_DATA,
-            ],
+            &["check_can_stop_pods", "check_volume"],
+            &["scale_down_for_now 1", "empty_volume", "start_pod"],
         ),
         MachineAction::Load { .. } => (
-            &["check_claims_stay", "check_volume check_snapshot_space"],
+            &["check_can_stop_pods", "check_volume check_snapshot_space"],
             &[
                 "start_pod",
                 "change_volume clear_interrupted_load",
                 r#"in_pod "$POD" begin_job hand_over_snapshot load_snapshot"#,
             ],
         ),
-        MachineAction::KeepOff => (&["check_claims_stay"], &["scale_down_for_now 0"]),
+        MachineAction::KeepOff => (&["check_can_stop_pods"], &["scale_down_for_now 0"]),
         MachineAction::SwitchBack { .. } => (
             &[
-                "check_claims_stay",
+                "check_can_stop_pods",
                 "require_claim",
                 "check_volume check_way_back",
             ],
@@ -219,10 +208,13 @@ fn names(values: impl IntoIterator<Item = impl AsRef<str>>) -> String {
 
 /// The API from inside the pod. Quorate may reach it at another port.
 fn own_address(task: &MachineTask, target: &Target<'_>) -> String {
-    let listener = installation(target).and_then(|found| found.api_addresses.last());
-    let address = listener
-        .or(task.member.api_address.as_ref())
-        .map_or("", String::as_str);
+    let known = task.member.api_address.as_deref().unwrap_or_default();
+    let own = installation(target)
+        .into_iter()
+        .flat_map(|found| found.api_addresses.iter().rev());
+    let address = own
+        .min_by_key(|own| PeerAddress::of(own).port != PeerAddress::of(known).port)
+        .map_or(known, String::as_str);
     let scheme = if address.starts_with("https:") {
         "https"
     } else {

@@ -31,6 +31,7 @@ const READ_ONLY: &[&str] = &[
     "changes.list",
     "changes.running",
     "maintenance.preview",
+    "maintenance.resolve",
     "maintenance.hosts",
     "maintenance.get",
     "maintenance.still_holds",

@@ -157,7 +157,7 @@ impl Job {
             )
             .map_err(refused)?;
             let check = self.script_of(&task.as_check(), typed_name, found)?;
-            let checked = match shell.run(host, check.body()).await {
+            let checked = match shell.run(host, &check.preview()).await {
                 Err(ShellError::Failed { output }) => {
                     output.print(host);
                     return Err(refused(format!(

@@ -231,7 +231,8 @@ impl Shell {
             // With a terminal, kubectl replaces the shell, so that it ends when the prompt is closed.
             let script = match terminal {
                 "-t" => format!("kubectl() {{ {kubectl}; }}\n{body}"),
-                _ => format!("echo {CONNECTED}; kubectl() ({kubectl})\n{body}"),
+                // The exit code of a killed container is no lost connection.
+                _ => format!("echo {CONNECTED}; kubectl() ({kubectl})\n(\n{body}\n)\n[ $? = 0 ]"),
             };
             command
                 .args(["-c", &script])

@@ -97,9 +97,9 @@ await_process() {
 
 start_member() {
   [ -f "$MANIFESTS/etcd.yaml" ] || mv "$KEPT_OFF/etcd.yaml" "$MANIFESTS/"
-  await_process none
   [ ! -f "$KEPT_OFF/kube-apiserver.yaml" ] || [ -f "$MANIFESTS/kube-apiserver.yaml" ] || mv "$KEPT_OFF/kube-apiserver.yaml" "$MANIFESTS/"
   sync -f "$MANIFESTS"
+  await_process none
   say "etcd runs. The API server of this machine works once it is a voter with a quorum."
 }
 

@@ -14,7 +14,7 @@ of_set() {
 
 # Takes what it waits for, a condition, and seconds.
 await_condition() {
-  end=$(($(date +%s) + ${3:-300}))
+  end=$(($(date +%s) + ${3:-330}))
   until "$2"; do
     [ "$(date +%s)" -lt "$end" ] || fail "Timeout: $1. For the cause, run: kubectl --namespace $NAMESPACE events"
     sleep 2
@@ -32,6 +32,8 @@ read_set() {
 $found
 END
   [ "${first:-0}" = 0 ] || fail "$STATEFULSET begins with pod $first. Remove spec.ordinals from it."
+  # Somebody else has scaled it back, or further.
+  [ "${FORMER_REPLICAS:-$REPLICAS}" -ge "$REPLICAS" ] || FORMER_REPLICAS=$REPLICAS
   CONTAINER=${CONTAINER:-$first_container}
   OF_CONTAINER=".spec.template.spec.containers[?(@.name==\"$CONTAINER\")]"
   MOUNT=$(of_set "{$OF_CONTAINER.volumeMounts[?(@.name==\"$VOLUME\")].mountPath}")
@@ -68,14 +70,19 @@ in_pod() {
 
 # Production and staging often have the same names. One pod of this cluster is the proof.
 check_identity() {
-  stranger=
+  stranger='' has_response=false
   for number in $(seq 0 "$REPLICAS"); do
     case $(in_pod "$STATEFULSET-$number" print_identity 2>/dev/null) in
     same) return ;;
     other) stranger=$STATEFULSET-$number ;;
+    unknown) has_response=true ;;
     esac
   done
   [ -z "$stranger" ] || fail "$stranger in this context belongs to another cluster. Select the right one: kubectl config use-context NAME"
+  if [ "$has_response" = false ] && [ -n "$(of_set '{.status.readyReplicas}')" ]; then
+    in_pod "$STATEFULSET-0" print_identity || true
+    fail "Pods are ready, but their own command line does not reach them. You need the right to exec, and the API must also listen on 127.0.0.1."
+  fi
   say "warning: No pod shows which cluster it belongs to. Make sure that the context is the right one."
 }
 
@@ -132,13 +139,14 @@ print_volume() {
 
 # It has the member's image, user and node, but not its labels, so no Service leads to it.
 print_temporary_pod() {
-  found=$(of_set "{$OF_CONTAINER.image}|{$OF_CONTAINER.securityContext}|{$OF_CONTAINER.resources}|{$OF_CONTAINER.volumeMounts[?(@.name==\"$VOLUME\")]}|{range .spec.template.spec.tolerations[*]}{@},{end}")
-  IFS='|' read -r image security resources mount tolerations <<END
+  found=$(of_set "{$OF_CONTAINER.image}|{$OF_CONTAINER.securityContext}|{$OF_CONTAINER.volumeMounts[?(@.name==\"$VOLUME\")]}|{range .spec.template.spec.tolerations[*]}{@},{end}")
+  IFS='|' read -r image security mount tolerations <<END
 $found
 END
   print_pod "{\"name\":\"quorate-$POD-$$\",\"labels\":null,\"annotations\":null}" merge "{
     \"containers\": [{\"name\": \"$CONTAINER\", \"image\": \"$image\", \"imagePullPolicy\": \"IfNotPresent\", \"command\": [\"sleep\", \"3600\"],
-      \"securityContext\": ${security:-null}, \"resources\": ${resources:-null}, \"volumeMounts\": [$mount]}],
+      \"securityContext\": ${security:-null}, \"volumeMounts\": [$mount],
+      \"resources\": {\"requests\": {\"cpu\": \"10m\", \"memory\": \"32Mi\"}, \"limits\": {\"cpu\": \"1\", \"memory\": \"256Mi\"}}}],
     \"volumes\": [$(print_volume "$VOLUME")], \"nodeName\": \"$NODE\",
     \"tolerations\": [$tolerations {\"key\": \"node.kubernetes.io/unschedulable\", \"operator\": \"Exists\"}],
     \"affinity\": {\"podAntiAffinity\": null}, \"topologySpreadConstraints\": null, \"initContainers\": null, \"readinessGates\": null,
@@ -157,7 +165,7 @@ enter_volume() {
   print_temporary_pod | namespaced create --validate=false --filename - >/dev/null
   namespaced wait pod "$PLACE" --for condition=Ready --timeout 3m >/dev/null || {
     namespaced events --for "pod/$PLACE" >&2
-    fail "A temporary pod for the claim $VOLUME-$POD does not start. If its volume is lost, delete the claim and the pod $POD."
+    fail "A temporary pod for the claim $VOLUME-$POD does not start. Its events are above. The data is unchanged."
   }
 }
 
@@ -165,19 +173,41 @@ leave_volume() {
   [ "$PLACE" = "$POD" ] || namespaced delete pod "$PLACE" --ignore-not-found --timeout 1m >/dev/null
 }
 
-# Takes the checks. It creates no pod, so they may have to wait for the task.
+# Takes the checks of the data that the plan depends on. Before the user has confirmed, it creates no pod for them.
 check_volume() {
   require_right create pods --subresource exec
   require_right delete pods
-  if has_claim && can_enter_member; then in_pod "$POD" check_data "$@"; fi
   read_pod
   print_temporary_pod | namespaced create --validate=false --dry-run=server --filename - >/dev/null ||
     fail "This task may need a temporary pod, and cannot create one. The cause is above."
+  case $(of_set "{$OF_CONTAINER.livenessProbe.httpGet.path}") in
+  "" | *sealedcode=2*uninitcode=2* | *uninitcode=2*sealedcode=2*) ;;
+  *) say "warning: The liveness probe restarts a sealed or empty pod, which interrupts this task. Add sealedcode=204&uninitcode=204 to server.livenessProbe.path." ;;
+  esac
+  has_claim || return 0
+  if can_enter_member; then
+    in_pod "$POD" check_data "$@"
+  elif [ $# != 0 ] && [ -n "${is_preview:-}" ]; then
+    say "warning: $POD does not run. The plan checks its volume with a temporary pod, before it changes any data."
+  elif [ $# != 0 ]; then
+    enter_volume
+    in_pod "$PLACE" check_data "$@"
+    leave_volume
+  fi
+}
+
+# Without a claim, only the StatefulSet can record the task. What a later claim has is new data.
+empty_volume() {
+  record=$(of_set "{.metadata.annotations.quorate-emptied-$NUMBER}")
+  if ! has_claim; then
+    namespaced annotate statefulset "$STATEFULSET" --overwrite "quorate-emptied-$NUMBER=$JOB" >/dev/null
+  elif [ "$record" != "$JOB" ]; then
+    change_volume clear_interrupted_move move_aside
+  fi
 }
 
 # Takes the functions that change the data. Afterwards, no process has the former data open.
 change_volume() {
-  has_claim || return 0
   enter_volume
   in_pod "$PLACE" check_data begin_job "$@"
   outdated=$(in_pod "$PLACE" print_outdated_container)
@@ -209,10 +239,17 @@ check_can_scale() {
   require_right patch "statefulset/$STATEFULSET"
 }
 
-check_claims_stay() {
+check_can_stop_pods() {
   check_can_scale
   [ "$WHEN_SCALED" != Delete ] ||
     fail "This plan scales $STATEFULSET down for a while, and Kubernetes would then delete claims with data that is still needed. Set persistentVolumeClaimRetentionPolicy.whenScaled to Retain first; in Helm, it is under server."
+  # A pod on a dead node would never end.
+  own=$POD
+  for number in $(seq 0 "$REPLICAS"); do
+    POD=$STATEFULSET-$number
+    can_enter_member || true
+  done
+  POD=$own
 }
 
 # Takes the number of pods that stay. Kubernetes itself deletes none while a lower one is not ready.
@@ -245,7 +282,7 @@ scale_down() {
     say "The policy of $STATEFULSET makes Kubernetes delete the claims of $POD."
   elif has_claim; then
     # Otherwise the next scaling would start a removed member.
-    change_volume move_aside
+    empty_volume
     say "The claim $VOLUME-$POD stays. Delete it when you no longer need that data."
   fi
 }
@@ -262,7 +299,13 @@ create_member_pod() {
   say "Created $POD from the template of $STATEFULSET, which waits for a lower pod."
 }
 
+is_scheduled() {
+  read_pod
+  [ -n "$NODE" ]
+}
+
 start_pod() {
+  replicas_before=$REPLICAS
   [ "$REPLICAS" -gt "$NUMBER" ] || scale_to $((NUMBER + 1)) "$FORMER_REPLICAS"
   for _ in 1 2 3 4 5; do
     read_pod
@@ -270,6 +313,12 @@ start_pod() {
     sleep 1
   done
   if [ -z "$POD_UID" ] && has_claim; then create_member_pod; fi
+  if ! (await_condition "$POD has no node" is_scheduled 120); then
+    cause=$(namespaced get pod "$POD" --ignore-not-found --output 'jsonpath={.status.conditions[0].message}')
+    # A pending pod would use up the disruption budget.
+    [ "$WHEN_SCALED" = Delete ] || [ "$REPLICAS" = "$replicas_before" ] || scale_to "$replicas_before" "$FORMER_REPLICAS"
+    fail "${cause:-Kubernetes creates $POD only when all lower pods are ready.}"
+  fi
   await_condition "$POD does not start" member_responds
   say "$POD runs on the node $NODE."
 }

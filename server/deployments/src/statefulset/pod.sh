@@ -32,14 +32,17 @@ print_own_id() {
 print_identity() {
   status=$("$PROGRAM" status -format=json || true)
   own=$(print_own_id)
+  [ -n "$status" ] || return 0
   if grep -qsxF "$CLUSTER_ID $MEMBER_IDS" "$DATA_DIR/.quorate/cluster"; then
     echo same
   elif ! echo "$status" | grep -q '"initialized": true'; then
-    return
+    echo unknown
   elif [ -n "$MEMBER_IDS" ]; then
     case " $MEMBER_IDS " in *" $own "*) echo same ;; *) echo other ;; esac
-  elif [ -n "$CLUSTER_ID" ]; then
-    case $status in *"\"$CLUSTER_ID\""*) echo same ;; *'"cluster_id"'*) echo other ;; esac
+  elif [ -z "$CLUSTER_ID" ]; then
+    echo unknown
+  else
+    case $status in *"\"$CLUSTER_ID\""*) echo same ;; *'"cluster_id"'*) echo other ;; *) echo unknown ;; esac
   fi
 }
 
@@ -54,7 +57,7 @@ check_data() {
 # A node also creates its files when it starts on an empty volume.
 check_survivor() {
   require_data
-  ! status_has '"initialized": false' || fail "This pod is empty. Recover from another source."
+  grep -qF core/keyring "$DATA_DIR/$DATABASE" || fail "This volume has never had the cluster's data. Recover from another source."
   own=$(print_own_id)
   [ -z "$MEMBER_IDS" ] || [ "${own:-$MEMBER_ID}" = "$MEMBER_ID" ] || fail "This volume has the data of another member, $own."
   has_stage saved || require_space "$DATA_DIR" "$(du -sck "$DATA_DIR/raft" "$DATA_DIR/$DATABASE" | tail -n 1 | cut -f1)"
@@ -82,21 +85,26 @@ print_outdated_container() {
   [ ! -e "$JOB_DIR/outdated" ] || cat "$JOB_DIR/outdated"
 }
 
+signal_server() {
+  for process in /proc/[0-9]*; do
+    if tr '\0' ' ' <"$process/cmdline" | grep -qE "^([^ ]*/)?$PROGRAM server "; then kill -s "$1" "${process#/proc/}"; fi
+  done 2>/dev/null
+}
+
 end_process() {
-  for signal in TERM KILL; do
-    for process in /proc/[0-9]*; do
-      if tr '\0' ' ' <"$process/cmdline" | grep -qE "^([^ ]*/)?$PROGRAM server "; then kill -s "$signal" "${process#/proc/}"; fi
-    done
-    sleep 20
-  done
+  signal_server TERM
+  sleep 20
+  signal_server KILL
 }
 
 print_checksums() {
   cat "$1/$DATABASE" "$1/raft/raft.db" | sha256sum
 }
 
-# The member may still run. Without a quorum, it rarely writes.
+# The member pauses for the copy. The first process of a container ignores that, so the copy is compared too.
 copy_aside() {
+  trap 'signal_server CONT' EXIT
+  signal_server STOP
   stop_member
   for _ in 1 2 3 4 5; do
     ! has_stage saved || break
@@ -104,13 +112,16 @@ copy_aside() {
     transfer_data "$DATA_DIR" "$JOB_DIR/former" cp -af
     [ "$(print_checksums "$DATA_DIR")" != "$(print_checksums "$JOB_DIR/former")" ] || end_stage saved
   done
-  has_stage saved || fail "The data changes during each copy, so the member seems to have a leader. Nothing was changed."
+  has_stage saved || fail "The data changes during each copy. Check whether the cluster has a leader again. This member is unchanged."
   say "A copy of the former data is in $JOB_DIR/former."
 }
 
-# The claim may be newer than the task. A second run must not move what it has by then.
-keep_new_data() {
-  has_stage saved || { end_stage was_empty && end_stage saved; }
+# After half a move, the member may have started and created new files.
+clear_interrupted_move() {
+  ! has_stage saved || return 0
+  for entry in "$JOB_DIR"/former/*; do
+    [ ! -e "$DATA_DIR/${entry##*/}" ] || mv "$DATA_DIR/${entry##*/}" "$(mktemp -d "$JOB_DIR/interrupted.XXXXXX")"
+  done
 }
 
 accept_snapshot() {

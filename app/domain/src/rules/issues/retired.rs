@@ -25,15 +25,16 @@ fn with_script(status: &ClusterStatus<'_>, node: TaskMember, advice: String) -> 
         .stateful_set()
         .is_some()
     {
+        // A job moves data only once, and a pod with the same ID can be removed again later.
+        let job = format!(
+            "retired-{}",
+            status.observation.taken_at.unix_ms() / 600_000
+        );
         let identity = PodIdentity {
             cluster_id: status.memory.lineage.cluster_id.clone(),
             member_ids: Vec::new(),
         };
-        let task = MachineTask::new(
-            &format!("retired-{}", node.name),
-            node,
-            MachineAction::Retire,
-        );
+        let task = MachineTask::new(&job, node, MachineAction::Retire);
         let task = tasks::placed(task, identity, status.registration);
         let script = script(&task, &Target::of(status.registration));
         return NextStep::command(

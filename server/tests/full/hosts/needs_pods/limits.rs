@@ -67,11 +67,29 @@ fn pods_of_another_cluster_are_refused() {
 fn plans_follow_a_scaling_by_helm() {
     let lab = Lab::start(&["pods-auto"]);
     let mut site = Site::of(&lab, ["bao"]);
-    let id = site.json("resize bao --voters 5 --reason drill --yes")["id"].clone();
+    lab.kubectl("cordon h1 h2 h3");
+    let failed = lab.run("ops", &one_command("resize bao --voters 5"));
+    assert!(failed.stdout.contains("were unschedulable"), "{failed:?}");
+    assert_eq!(lab.field("sts/openbao", ".spec.replicas"), "3");
+    lab.kubectl("uncordon h1 h2 h3");
+    let id = site.json("plans")["items"][0]["id"].clone();
     lab.run("ops", &format!("{HELM_UPGRADE} --set server.ha.replicas=5"))
         .success();
     lab.ctl(&format!("plan show {id} --wait")).success();
     site.assert_pods(5);
+
+    // Neither an old annotation nor a script that is pasted again may harm a voter.
+    lab.kubectl("annotate sts/openbao quorate-former-replicas=3");
+    let container = || lab.field("pod/openbao-3", ".status.containerStatuses[0].containerID");
+    let before = container();
+    site.paste(
+        "ops",
+        site.json(&format!("plan show {id}"))["steps"][2]["command"]
+            .as_str()
+            .unwrap(),
+    );
+    site.assert_pods(5);
+    assert_eq!(container(), before);
 
     // The data of removed members is no longer needed.
     lab.run(

@@ -75,7 +75,7 @@ impl Site<'_, 1> {
         );
         assert!(
             !lab.field("sts/openbao", ".metadata.annotations")
-                .contains("quorate")
+                .contains("quorate-former-replicas")
         );
     }
 
