@@ -31,7 +31,7 @@ read_set() {
   IFS='|' read -r REPLICAS FORMER_REPLICAS WHEN_SCALED first VOLUMES first_container <<END
 $found
 END
-  [ "${first:-0}" = 0 ] || fail "$STATEFULSET begins with pod $first. Remove spec.ordinals from it."
+  [ "${first:-0}" = 0 ] || fail "$STATEFULSET begins with pod $first (spec.ordinals), which Quorate does not support. Nothing was changed."
   # Somebody else has scaled it back, or further.
   [ "${FORMER_REPLICAS:-$REPLICAS}" -ge "$REPLICAS" ] || FORMER_REPLICAS=$REPLICAS
   CONTAINER=${CONTAINER:-$first_container}
