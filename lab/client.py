@@ -37,7 +37,8 @@ ROOT_TOKEN = HOME / ".vault-token"
 UNSEAL_KEYS = HOME / "unseal-keys"
 CA = Path("/etc/ssl/lab-ca.pem")
 TLS = ssl.create_default_context(cafile=CA)
-TLS.load_cert_chain(HOME / "tls.crt", HOME / "tls.key")
+if not HAS_PODS:
+    TLS.load_cert_chain(HOME / "tls.crt", HOME / "tls.key")
 
 
 def host_of(url):
