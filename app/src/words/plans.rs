@@ -92,8 +92,7 @@ pub const PLAN_ID: &str = "Plan ID";
 pub const COMMAND: &str = "Command of this step";
 pub const RUN: &str = "Run all steps with one command";
 pub const RUN_COMMAND: &str = "Command for all steps";
-pub const RUN_HINT: &str =
-    "Run it on your own machine: it uses your ssh. Or paste the script of each step yourself.";
+pub const RUN_HINT: &str = "Run it on your own machine: it uses your ssh or kubectl. Or paste the script of each step yourself.";
 pub const PAUSE: &str = "Pause";
 pub const RESUME: &str = "Resume";
 pub const START_PROPOSED: &str = "Start";
