@@ -3,6 +3,7 @@
 
 mod custom;
 mod kubeadm;
+mod machine;
 mod reported;
 mod script;
 mod snapshot;

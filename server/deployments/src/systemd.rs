@@ -1,14 +1,13 @@
 //! etcd, OpenBao and Vault as systemd services.
 
-use quorate_model::{Installation, Kind, MachineAction, MachineTask, TaskPeer};
+use quorate_model::{Installation, Kind, MachineAction, MachineTask};
 
 use crate::{
-    Reported, Script, Target, quoted,
+    Reported, Script, Target, machine, quoted,
     script::Builder,
     task::{self, NodeApi},
 };
 
-pub(crate) const REMEDY: &str = "Use --run, which inspects this machine. To paste, cancel the plan, run `quorate ctl inspect CLUSTER --host HOST` as an administrator, and plan again.";
 const SETTINGS_HINT: &str = "The script sets name, initial-cluster and initial-cluster-state, and keeps a backup of each file. Carry the values that it prints into your configuration management.";
 
 pub(crate) fn script(task: &MachineTask, target: &Target<'_>, unit: &str) -> Script {
@@ -25,44 +24,10 @@ pub(crate) fn script(task: &MachineTask, target: &Target<'_>, unit: &str) -> Scr
     let api = NodeApi::new(task, target, certificate);
     let mut script = begin(task, target, unit, &installation);
     api.set_values(&mut script);
-    let data_dir = installation.data_dir.as_str();
-    let settings: &[&str] = if target.is_inspected {
-        &[]
-    } else {
-        &["check_settings"]
-    };
+    if is_etcd && !task.is_check && matches!(task.action, MachineAction::Join { .. }) {
+        script.hint = SETTINGS_HINT;
+    }
     match &task.action {
-        MachineAction::Reboot | MachineAction::Reach => {}
-        MachineAction::ScaleDown { .. } => return task::unsupported(),
-        MachineAction::KeepOff => script.run(&["lock_host", "keep_member_off", "report_kept_off"]),
-        MachineAction::Start => {
-            script.check(&["check_can_start"]);
-            script.run(&["lock_host", "start_member"]);
-        }
-        MachineAction::Restart => {
-            script.set("ATTEMPT", task.attempt.to_string());
-            script.check(&["check_restart"]);
-            script.run(&["lock_host", "restart_member"]);
-        }
-        MachineAction::Retire => {
-            script.check(settings);
-            task::open_data(&mut script, data_dir);
-            script.run(&["keep_member_off", "move_aside", "report_kept_off"]);
-        }
-        MachineAction::Join {
-            peers,
-            is_name_chosen,
-        } => {
-            script.check(settings);
-            script.check(&["check_can_start"]);
-            task::open_data(&mut script, data_dir);
-            script.run(&["move_aside"]);
-            if is_etcd {
-                write_etcd_settings(&mut script, target, peers, *is_name_chosen);
-                script.hint = if task.is_check { "" } else { SETTINGS_HINT };
-            }
-            script.run(&["start_member"]);
-        }
         MachineAction::Unseal { .. } | MachineAction::RequestJoin { .. } if is_etcd => {
             return task::unsupported();
         }
@@ -96,16 +61,7 @@ pub(crate) fn script(task: &MachineTask, target: &Target<'_>, unit: &str) -> Scr
             }
             script.run(&["lock_host", "join_leader"]);
         }
-        MachineAction::Empty
-        | MachineAction::Rebuild { .. }
-        | MachineAction::WritePeers { .. }
-        | MachineAction::Load { .. }
-        | MachineAction::RunRecovery { .. }
-        | MachineAction::SwitchBack { .. } => {
-            script.check(settings);
-            script.check(&["check_can_start"]);
-            return task::rewrite_data(script, task, target, data_dir);
-        }
+        _ => return machine::script(script, task, target, &installation.data_dir),
     }
     script.build()
 }
@@ -116,7 +72,7 @@ fn begin(
     unit: &str,
     installation: &Installation,
 ) -> Builder {
-    let mut script = task::begin(task, target.kind);
+    let mut script = machine::begin(task, target);
     script.include(include_str!("systemd/service.sh"));
     script.include(if target.kind == Kind::Etcd {
         include_str!("systemd/etcd.sh")
@@ -139,26 +95,9 @@ fn begin(
         "LOG_DIR",
         installation.log_dir.as_deref().unwrap_or_default(),
     );
-    script.set("REMEDY", if target.is_inspected { "" } else { REMEDY });
     // The runner prints the log itself.
     script.set("SHOWS_LOG", (!target.is_inspected).to_string());
-    script.check(&["check_service"]);
     script
-}
-
-fn write_etcd_settings(
-    script: &mut Builder,
-    target: &Target<'_>,
-    peers: &[TaskPeer],
-    is_name_chosen: bool,
-) {
-    script.set("PEERS", task::peer_list(peers));
-    script.set("IS_NAME_CHOSEN", is_name_chosen.to_string());
-    if !target.is_inspected {
-        script.check(&["check_peer_address"]);
-    }
-    script.check(&["check_can_edit", "check_log_space"]);
-    script.run(&["write_join_settings"]);
 }
 
 fn installation(target: &Target<'_>, host: &str) -> Option<Installation> {

@@ -47,6 +47,11 @@ check_peer_address() {
     fail "etcd advertises $(read_flag initial-advertise-peer-urls) here, and the plan adds $RAFT_ADDRESS. Plan again with the advertised address."
 }
 
+# The new flags go next to that of the peer address.
+check_can_edit() {
+  check_peer_address
+}
+
 lock_member() {
   lock_host
 }
