@@ -229,10 +229,24 @@ has_new_container() {
 scale_to() {
   former=null
   [ -z "$2" ] || former=\"$2\"
-  namespaced patch statefulset "$STATEFULSET" --type merge >/dev/null \
+  namespaced patch statefulset "$STATEFULSET" --field-manager quorate --type merge >/dev/null \
     --patch "{\"metadata\":{\"annotations\":{\"quorate-former-replicas\":$former}},\"spec\":{\"replicas\":$1}}"
   [ "$REPLICAS" = "$1" ] || say "Scaled $STATEFULSET from $REPLICAS to $1.${2:+ A later step returns to $2.}"
   REPLICAS=$1 FORMER_REPLICAS=$2
+}
+
+# Each change of the status reorders the managers.
+remove_field_manager() {
+  index=$(of_set '{range .metadata.managedFields[*]}{.manager}{"\n"}{end}' | awk '$0 == "quorate" { print NR - 1 }')
+  entry=/metadata/managedFields/$index
+  [ -z "$index" ] || namespaced patch statefulset "$STATEFULSET" --type json >/dev/null 2>&1 \
+    --patch "[{\"op\":\"test\",\"path\":\"$entry/manager\",\"value\":\"quorate\"},{\"op\":\"remove\",\"path\":\"$entry\"}]"
+}
+
+# Like scale_to. While Quorate manages the replicas, Helm 4 refuses to change them.
+undo_scaling() {
+  scale_to "$@"
+  await_condition "the field manager quorate stays in $STATEFULSET" remove_field_manager 30
 }
 
 check_can_scale() {
@@ -265,7 +279,7 @@ scale_down_for_now() {
 }
 
 scale_back() {
-  [ -z "$FORMER_REPLICAS" ] || scale_to "$FORMER_REPLICAS" ""
+  [ -z "$FORMER_REPLICAS" ] || undo_scaling "$FORMER_REPLICAS" ""
 }
 
 # Takes a number.
@@ -276,6 +290,9 @@ require_no_pod_after() {
 
 scale_down() {
   require_no_pod_after "$NUMBER"
+  if [ "$REPLICAS" -gt "$NUMBER" ] && [ "$(of_set "{.metadata.annotations.quorate-removed-$NUMBER}")" = "$JOB" ]; then
+    fail "This script has run before, and $STATEFULSET has grown since. $POD may be a member again, so nothing was changed. To shrink it, plan a new resize."
+  fi
   [ "$REPLICAS" -le "$NUMBER" ] || scale_to "$NUMBER" ""
   delete_pod
   if [ "$WHEN_SCALED" = Delete ]; then
@@ -285,6 +302,7 @@ scale_down() {
     empty_volume
     say "The claim $VOLUME-$POD stays. Delete it when you no longer need that data."
   fi
+  namespaced annotate statefulset "$STATEFULSET" --overwrite "quorate-removed-$NUMBER=$JOB" >/dev/null
 }
 
 # The StatefulSet adopts a pod with its labels and the right name.
@@ -316,7 +334,7 @@ start_pod() {
   if ! (await_condition "$POD has no node" is_scheduled 120); then
     cause=$(namespaced get pod "$POD" --ignore-not-found --output 'jsonpath={.status.conditions[0].message}')
     # A pending pod would use up the disruption budget.
-    [ "$WHEN_SCALED" = Delete ] || [ "$REPLICAS" = "$replicas_before" ] || scale_to "$replicas_before" "$FORMER_REPLICAS"
+    [ "$WHEN_SCALED" = Delete ] || [ "$REPLICAS" = "$replicas_before" ] || undo_scaling "$replicas_before" "$FORMER_REPLICAS"
     fail "${cause:-Kubernetes creates $POD only when all lower pods are ready.}"
   fi
   await_condition "$POD does not start" member_responds

@@ -105,4 +105,15 @@ fn plans_follow_a_scaling_by_helm() {
         "{output}"
     );
     site.assert_pods(3);
+
+    // Helm still has the former number.
+    let id = site.json("plans")["items"][0]["id"].clone();
+    let plan = site.json(&format!("plan show {id}"));
+    let mut steps = plan["steps"].as_array().unwrap().iter();
+    let scaling = steps.find(|step| step["text"] == "Scale openbao to 4");
+    lab.run("ops", &format!("{HELM_UPGRADE} --force-conflicts"))
+        .success();
+    let refused = lab.run("ops", scaling.unwrap()["command"].as_str().unwrap());
+    assert!(refused.stderr.contains("has grown since"), "{refused:?}");
+    site.assert_pods(5);
 }
