@@ -371,7 +371,7 @@ pub(crate) fn recovery_notes(facts: &RecoveryFacts<'_>) -> Vec<String> {
     let recovery = facts.recovery;
     let mut notes = Vec::new();
     if !recovery.retired.is_empty() && facts.has_server {
-        notes.push("If the lost members return before any data is rewritten, the cluster recovers by itself and this plan ends. If one returns later, Quorate raises an issue: keep it off.".to_owned());
+        notes.push("If the lost members return before any data is rewritten, the cluster recovers by itself and this plan ends. If one returns later, Quorate raises an issue that says what to do.".to_owned());
     }
     if recovery.method != RecoveryMethod::Restore {
         notes.push("No command deletes data. The former data stays in the folder .quorate of each data directory.".to_owned());
