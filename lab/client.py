@@ -7,6 +7,7 @@ write CLUSTER           write until killed, and print each acknowledged key with
 status CLUSTER HOST...  print what each member reports, as JSON
 unseal [HOST...]        wait for these members and unseal them; without hosts, those that are sealed now
 keep-unsealing          unseal each member that is sealed, until killed
+elect HOST              make this member of OpenBao the leader
 receive                 append Quorate's notifications to ~/notifications
 initialize CLUSTER      make h1, h2 and h3 the voters of a new cluster
 address CLUSTER         print the URL of h1
@@ -263,12 +264,34 @@ def initialize(cluster):
     retry(check_voters)
 
 
+def elect(host):
+    """OpenBao chooses the successor itself, so the other followers lose their votes for a moment."""
+    chosen = Bao(host)
+    servers = chosen.call("sys/storage/raft/configuration")["data"]["config"]["servers"]
+    others = [each["node_id"] for each in servers if not each["leader"] and host_of("//" + each["address"]) != host]
+
+    def check_voters(count):
+        if sum(is_voter for _, is_voter in chosen.members()) != count:
+            raise OSError(f"{host} does not report {count} voters")
+
+    def change_others(action, voters):
+        for other in others:
+            chosen.call(f"sys/storage/raft/{action}", server_id=other)
+        retry(lambda: check_voters(voters))
+
+    if not chosen.status()["is_leader"]:
+        change_others("demote", 2)
+        chosen.call("sys/step-down", data={})
+        retry(lambda: chosen.get("any"))
+        change_others("promote", len(servers))
+
+
 def address(cluster):
     print(BACKENDS[cluster](HOSTS[0]).url)
 
 
 def main(name="", *arguments):
-    for command in put, get, write, status, unseal, keep_unsealing, receive, initialize, address:
+    for command in put, get, write, status, unseal, keep_unsealing, elect, receive, initialize, address:
         if command.__name__ == name.replace("-", "_"):
             try:
                 return command(*arguments)

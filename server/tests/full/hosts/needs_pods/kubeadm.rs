@@ -45,7 +45,7 @@ fn damaged_member_is_replaced_on_its_machine() {
     // Its manifest is that of a new cluster with one member.
     lab.run("h1", DAMAGE).success();
     site.await_view("etcd", |view| view["quorum"]["participating"] == 2);
-    site.run("replace etcd h1");
+    site.run_documented("damaged data");
     site.assert_members(&FIRST_HOSTS);
     assert_kubernetes_works(&lab, "early");
 
@@ -65,7 +65,7 @@ fn restores_a_snapshot_and_recovers_from_one_survivor() {
     site.losing_writes(|site| {
         site.take_snapshots();
         create(&lab, "late");
-        site.run("recover etcd --from-snapshot latest");
+        site.run_documented("deleted namespace");
     });
     site.assert_members(&FIRST_HOSTS);
     assert_kubernetes_works(&lab, "early");
@@ -78,7 +78,7 @@ fn restores_a_snapshot_and_recovers_from_one_survivor() {
         site.await_view("etcd", |view| {
             view["quorum"]["answering"] == 1 && view["leader"]["status"] != "agreed"
         });
-        site.run("recover etcd --refill h1 h2");
+        site.run_documented("two disks lost");
     });
     assert_kubernetes_works(&lab, "early later");
     site.assert_lasts(&FIRST_HOSTS);

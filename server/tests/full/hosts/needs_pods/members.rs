@@ -20,7 +20,7 @@ fn upgrades_restarts_and_replaces(row: &str) {
 
     let pods = || lab.field("pods", ".items[*].metadata.uid");
     let before = pods();
-    let output = site.run("restart bao");
+    let output = site.run_documented("new settings");
     assert!(
         output.contains("Context of kubectl: kubernetes-admin@lab"),
         "{output}"
@@ -30,7 +30,7 @@ fn upgrades_restarts_and_replaces(row: &str) {
     site.start_writers();
 
     site.lose_volumes(&["openbao-1"]);
-    site.run("replace bao openbao-1");
+    site.run_documented("lost volume");
     site.assert_pods(3);
     site.assert_pods_return(3);
 }
@@ -49,7 +49,7 @@ fn automatic_pods_are_upgraded_restarted_and_replaced() {
 fn grows_shrinks_and_grows(row: &str) -> String {
     let lab = Lab::start(&[row]);
     let mut site = Site::of(&lab, ["bao"]);
-    let mut output = site.run("resize bao --voters 5");
+    let mut output = site.run_documented("tolerate two failures");
     assert!(
         output.contains("Helm manages") && output.contains("server.ha.replicas to 5"),
         "{output}"
@@ -59,7 +59,8 @@ fn grows_shrinks_and_grows(row: &str) -> String {
     site.assert_pods(5);
 
     let claims = lab.field("pvc", ".items[*].metadata.uid");
-    site.make_last_pod_leader();
+    lab.run("ops", "lab-client elect openbao-4").success();
+    site.assert_pods(5);
     site.stop_writers();
     site.start_writers();
     site.assert_refused(
@@ -73,7 +74,7 @@ fn grows_shrinks_and_grows(row: &str) -> String {
     );
     site.assert_pods(3);
 
-    output += &site.run("resize bao --voters 5");
+    output += &site.run_documented("tolerate two failures");
     eprintln!("Longest pause of writes: {:?}", site.stop_writers());
     site.start_writers();
     assert_eq!(lab.field("pvc", ".items[*].metadata.uid"), claims);

@@ -41,6 +41,17 @@ impl Lab {
 }
 
 impl Site<'_, 1> {
+    /// Runs the command of the guide that has this reason, for the cluster of this lab.
+    #[track_caller]
+    pub fn run_documented(&self, reason: &str) -> String {
+        let end = format!(r#" --run --reason "{reason}""#);
+        let mut lines = include_str!("../../../../../docs/deployments.md").lines();
+        let job = lines.find_map(|line| line.strip_prefix("quorate ctl ")?.strip_suffix(&end));
+        let mut words: Vec<_> = job.expect(reason).split(' ').collect();
+        words[1] = self.clusters[0];
+        self.run(&words.join(" "))
+    }
+
     /// Nothing starts before all of them are lost. Otherwise `retry_join` could heal the cluster.
     pub fn lose_volumes(&self, pods: &[&str]) {
         let claims: Vec<_> = pods.iter().map(|pod| format!("data-{pod}")).collect();
@@ -83,20 +94,5 @@ impl Site<'_, 1> {
     pub fn assert_pods_return(&mut self, count: usize) {
         self.lab.kubectl("delete pods --all");
         self.assert_pods(count);
-    }
-
-    /// A transfer would always choose one of the first members, so all others freeze in turn until it wins an election.
-    pub fn make_last_pod_leader(&self) {
-        self.lab.until(r#"
-            signal() { for pod in $frozen; do kubectl --namespace openbao exec openbao-$pod -- killall -$1 bao; done; }
-            leader() { curl --silent --insecure --max-time 2 $(sed s/{}/4/ .member-url)/v1/sys/leader | grep -oP 'openbao-\K\d'; }
-            old=$(leader) || exit
-            [ $old != 4 ] || exit 0
-            frozen="$(((old + 1) % 4)) $old"
-            signal STOP
-            until leader | grep -v $old; do sleep 1; done
-            signal CONT
-            false"#);
-        self.await_verdict(|verdict| verdict == "ok");
     }
 }

@@ -21,7 +21,7 @@ fn restores_and_recovers_from_each_pod(row: &str) {
             let mut lost = PODS[..3].to_vec();
             lost.retain(|pod| pod != survivor);
             site.lose_volumes(&lost);
-            site.run("recover bao");
+            site.run_documented("two volumes lost");
         });
         site.assert_pods(3);
         assert_eq!(pod(), before, "the survivor was deleted");
@@ -123,6 +123,10 @@ fn interrupted_rebuild_returns_to_its_replicas() {
     });
     site.assert_pods_return(3);
     assert_eq!(lab.get("bao", "late"), None);
+    assert!(
+        !lab.field("sts/openbao", ".metadata.managedFields[*].manager")
+            .contains("quorate")
+    );
     assert_eq!(
         lab.kubectl("exec openbao-0 -- sh -c 'ls -a /openbao/data | grep snap || true'"),
         ""
