@@ -42,8 +42,8 @@ END
 
 read_pod() {
   status=".status.containerStatuses[?(@.name==\"$CONTAINER\")]"
-  found=$(namespaced get pod "$POD" --ignore-not-found --output "jsonpath={.metadata.uid}|{.metadata.deletionTimestamp}|{.spec.nodeName}|{$status.containerID}|{$status.state.running.startedAt}") || exit
-  IFS='|' read -r POD_UID DELETED_AT NODE CONTAINER_ID STARTED_AT <<END
+  found=$(namespaced get pod "$POD" --ignore-not-found --output "jsonpath={.metadata.uid}|{.metadata.deletionTimestamp}|{.spec.nodeName}|{$status.containerID}|{$status.state.running.startedAt}|{$status.state.waiting.reason}|{.metadata.labels.controller-revision-hash}") || exit
+  IFS='|' read -r POD_UID DELETED_AT NODE CONTAINER_ID STARTED_AT WAITS_FOR REVISION <<END
 $found
 END
 }
@@ -154,6 +154,13 @@ END
     namespaced label --local --filename - --output json "quorate-task-for=$POD"
 }
 
+# As long as the claim exists, Kubernetes may start the member with its data.
+fail_on_volume() {
+  namespaced events --for "pod/$PLACE" >&2 || true
+  fail "A temporary pod for the claim $VOLUME-$POD does not start. Its events are above. The data is unchanged.
+Only if that volume is lost for good, delete it: kubectl --namespace $NAMESPACE delete --ignore-not-found pvc/$VOLUME-$POD pod/$POD"
+}
+
 # Sets PLACE to a running pod with the member's volume. A killed script may have left its temporary pod.
 enter_volume() {
   namespaced delete pod --selector "quorate-task-for=$POD" --timeout 1m >/dev/null
@@ -163,10 +170,8 @@ enter_volume() {
   trap leave_volume EXIT
   trap 'exit 1' INT TERM
   print_temporary_pod | namespaced create --validate=false --filename - >/dev/null
-  namespaced wait pod "$PLACE" --for condition=Ready --timeout 3m >/dev/null || {
-    namespaced events --for "pod/$PLACE" >&2
-    fail "A temporary pod for the claim $VOLUME-$POD does not start. Its events are above. The data is unchanged."
-  }
+  namespaced wait pod "$PLACE" --for condition=PodScheduled --timeout 1m >/dev/null || fail_on_volume
+  namespaced wait pod "$PLACE" --for condition=Ready --timeout 3m >/dev/null || fail_on_volume
 }
 
 leave_volume() {
@@ -187,8 +192,9 @@ check_volume() {
   has_claim || return 0
   if can_enter_member; then
     in_pod "$POD" check_data "$@"
-  elif [ $# != 0 ] && [ -n "${is_preview:-}" ]; then
-    say "warning: $POD does not run. The plan checks its volume with a temporary pod, before it changes any data."
+  elif [ -n "${is_preview:-}" ]; then
+    say "warning: $POD does not run, so the plan needs a temporary pod that can mount its volume.$([ -z "$POD_UID" ] || [ -n "$NODE" ] ||
+      echo " The pod has no node. If that volume is lost, delete its claim and its pod first.")"
   elif [ $# != 0 ]; then
     enter_volume
     in_pod "$PLACE" check_data "$@"
@@ -322,7 +328,20 @@ is_scheduled() {
   [ -n "$NODE" ]
 }
 
+has_started() {
+  ! member_responds || return 0
+  case $WAITS_FOR in
+  ImagePullBackOff | ErrImageNeverPull | InvalidImageName)
+    fail "$POD cannot start: $WAITS_FOR. Correct the image in the StatefulSet (in Helm, server.image), and repeat this step."
+    ;;
+  esac
+  return 1
+}
+
 start_pod() {
+  read_pod
+  # With OnDelete, a pod that cannot start would never get the corrected template.
+  [ -n "$STARTED_AT" ] || [ "$REVISION" = "$(of_set '{.status.updateRevision}')" ] || delete_pod
   replicas_before=$REPLICAS
   [ "$REPLICAS" -gt "$NUMBER" ] || scale_to $((NUMBER + 1)) "$FORMER_REPLICAS"
   for _ in 1 2 3 4 5; do
@@ -337,7 +356,7 @@ start_pod() {
     [ "$WHEN_SCALED" = Delete ] || [ "$REPLICAS" = "$replicas_before" ] || undo_scaling "$replicas_before" "$FORMER_REPLICAS"
     fail "${cause:-Kubernetes creates $POD only when all lower pods are ready.}"
   fi
-  await_condition "$POD does not start" member_responds
+  await_condition "$POD does not start" has_started
   say "$POD runs on the node $NODE."
 }
 

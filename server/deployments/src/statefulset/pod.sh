@@ -54,10 +54,14 @@ check_data() {
   require_latest_job
 }
 
-# A node also creates its files when it starts on an empty volume.
+# A node also creates its files when it starts on an empty volume. The grep of BusyBox reads only text reliably.
+has_keyring() {
+  LC_ALL=C tr -cs 'a-z/' '\n' <"$DATA_DIR/$DATABASE" 2>/dev/null | grep -qF core/keyring
+}
+
 check_survivor() {
   require_data
-  grep -qF core/keyring "$DATA_DIR/$DATABASE" || fail "This volume has never had the cluster's data. Recover from another source."
+  has_keyring || fail "This volume has never had the cluster's data. Recover from another source."
   own=$(print_own_id)
   [ -z "$MEMBER_IDS" ] || [ "${own:-$MEMBER_ID}" = "$MEMBER_ID" ] || fail "This volume has the data of another member, $own."
   has_stage saved || require_space "$DATA_DIR" "$(du -sck "$DATA_DIR/raft" "$DATA_DIR/$DATABASE" | tail -n 1 | cut -f1)"
@@ -97,20 +101,25 @@ end_process() {
   signal_server KILL
 }
 
-print_checksums() {
-  cat "$1/$DATABASE" "$1/raft/raft.db" | sha256sum
+print_write_times() {
+  stat -c %Y "$DATA_DIR/$DATABASE" "$DATA_DIR/raft/raft.db"
 }
 
-# The member pauses for the copy. The first process of a container ignores that, so the copy is compared too.
+# A copy counts only if the member has written nothing meanwhile; the times have whole seconds. To pause the member is
+# the last resort, because a liveness probe may then end the container.
 copy_aside() {
   trap 'signal_server CONT' EXIT
-  signal_server STOP
   stop_member
-  for _ in 1 2 3 4 5; do
+  for signal in CONT CONT CONT STOP STOP; do
     ! has_stage saved || break
     end_stage copying
+    signal_server "$signal"
+    written=$(print_write_times)
+    sleep 2
     transfer_data "$DATA_DIR" "$JOB_DIR/former" cp -af
-    [ "$(print_checksums "$DATA_DIR")" != "$(print_checksums "$JOB_DIR/former")" ] || end_stage saved
+    since=$(print_write_times)
+    signal_server CONT
+    [ "$since" != "$written" ] || end_stage saved
   done
   has_stage saved || fail "The data changes during each copy. Check whether the cluster has a leader again. This member is unchanged."
   say "A copy of the former data is in $JOB_DIR/former."
