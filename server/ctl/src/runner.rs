@@ -65,19 +65,28 @@ impl RunArgs {
     /// ones, or else the first of `--refill`.
     pub fn machines_without_gone(&self, preview: &PlanResponse) -> Option<Vec<String>> {
         let recovery = preview.recovery.as_ref()?;
-        let addresses = recovery.members.iter().filter_map(|member| {
-            let raft = Some(member.address.clone()).filter(|address| !address.is_empty());
-            raft.or_else(|| member.api_address.clone())
-        });
-        let (gone, mut kept): (Vec<String>, Vec<String>) = addresses.partition(|address| {
-            self.gone
-                .iter()
-                .any(|typed| admission::names_host(typed, PeerAddress::host_of(address)))
-        });
+        let (mut has_gone, mut kept) = (false, Vec::new());
+        for member in &recovery.members {
+            let raft = Some(&member.address).filter(|address| !address.is_empty());
+            let Some(address) = raft.or(member.api_address.as_ref()) else {
+                continue;
+            };
+            if self.is_gone(&member.name, PeerAddress::host_of(address)) {
+                has_gone = true;
+            } else {
+                kept.push(address.clone());
+            }
+        }
         if kept.is_empty() {
             kept.push(self.recovery.refill.first()?.clone());
         }
-        (recovery.method == RecoveryMethod::Rebuild && !gone.is_empty()).then_some(kept)
+        (recovery.method == RecoveryMethod::Rebuild && has_gone).then_some(kept)
+    }
+
+    fn is_gone(&self, member_name: &str, host: &str) -> bool {
+        self.gone
+            .iter()
+            .any(|typed| admission::names_machine(typed, member_name, host))
     }
 }
 

@@ -232,6 +232,11 @@ pub fn names_host(typed: &str, host: &str) -> bool {
     typed.eq_ignore_ascii_case(host) || short.is_some_and(|short| typed.eq_ignore_ascii_case(short))
 }
 
+/// Like [`names_host`]. kubeadm names a member after its machine, and uses only the IP address.
+pub fn names_machine(typed: &str, member_name: &str, host: &str) -> bool {
+    names_host(typed, host) || (typed == member_name && host.parse::<std::net::IpAddr>().is_ok())
+}
+
 /// The host of `HOST`, `ADDRESS` or `NAME=ADDRESS`.
 pub fn host_of_entry(entry: &str) -> &str {
     let address = entry.split_once('=').map_or(entry, |(_, address)| address);

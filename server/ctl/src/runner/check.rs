@@ -109,15 +109,10 @@ impl Job {
                 other => other?,
             };
             print_installation(found.as_ref());
-            // Only the user knows whether the volume of a pod that does not run will return.
-            if self.has_pods()
-                && self.is_typed_as_gone(host)
-                && self.admitted.only_keeps_off(host)
-                && found.as_ref().is_some_and(|found| !found.is_running)
-            {
-                self.declare_gone(host, &"the pod does not run")?;
-                self.refill = None;
-                continue;
+            if self.has_pods() && self.is_typed_as_gone(host) {
+                output::print_error(format!(
+                    "  warning: --gone has no effect on {host}. Kubernetes starts a pod with its data as long as its claim exists."
+                ));
             }
             for step in &remaining {
                 if let Some(task) = step.task().filter(|task| task.member.host == *host) {
@@ -130,7 +125,7 @@ impl Job {
     }
 
     pub(super) async fn check_task(
-        &self,
+        &mut self,
         shell: &Shell,
         task: &MachineTask,
         typed_name: Option<&str>,
@@ -171,11 +166,11 @@ impl Job {
                 .stdout
                 .lines()
                 .filter_map(|line| line.strip_prefix("warning: "));
-            for warning in printed
-                .filter(|_| self.has_pods())
-                .chain(warning.as_deref())
-            {
-                output::print_error(format!("  warning: {warning}"));
+            let has_pods = self.has_pods();
+            for warning in printed.filter(|_| has_pods).chain(warning.as_deref()) {
+                if self.state.warnings.insert(warning.to_owned()) {
+                    output::print_error(format!("  warning: {warning}"));
+                }
             }
             if installation.has_data
                 && (task.member.is_new || matches!(task.action, MachineAction::Join { .. }))
@@ -223,7 +218,8 @@ impl Job {
     }
 
     fn is_typed_as_gone(&self, host: &str) -> bool {
-        self.args.gone.iter().any(|typed| names_host(typed, host))
+        let mut members = self.admitted.tasks().map(|(_, task)| &task.member);
+        members.any(|member| member.host == host && self.args.is_gone(&member.name, host))
     }
 
     /// The script for the user's own command. For pods, it runs on this machine, in each turn.

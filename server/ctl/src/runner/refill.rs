@@ -66,11 +66,8 @@ impl Refill {
                 .flat_map(|member| member.api_address.iter().chain([&member.address]));
             // A retired host gets the name that its certificates have.
             let mut shown = admitted.tasks().map(|(_, task)| &task.member);
-            // kubeadm names a member after its machine, and uses only the IP address.
-            let is_meant = |member: &&TaskMember| {
-                names_host(entry, &member.host)
-                    || (member.name == *entry && member.host.parse::<std::net::IpAddr>().is_ok())
-            };
+            let is_meant =
+                |member: &&TaskMember| admission::names_machine(entry, &member.name, &member.host);
             let full = shown.find(is_meant).map_or(entry, |member| &member.host);
             if !kept.any(|address| address == entry || names_host(full, host_of_entry(address)))
                 && !with.contains(full)
@@ -121,18 +118,22 @@ impl Refill {
 
 impl Job {
     /// There is no plan yet, so it checks a join with the addresses that each host has in its settings.
-    pub(super) async fn check_refill(&self, shell: &Shell) -> Result<(), CtlError> {
-        let tasks = || self.admitted.tasks().map(|(_, task)| task);
-        let peers: Option<&Vec<TaskPeer>> = tasks().find_map(|task| match &task.action {
+    pub(super) async fn check_refill(&mut self, shell: &Shell) -> Result<(), CtlError> {
+        let tasks: Vec<_> = self
+            .admitted
+            .tasks()
+            .map(|(_, task)| task.clone())
+            .collect();
+        let peers: Option<&Vec<TaskPeer>> = tasks.iter().find_map(|task| match &task.action {
             MachineAction::Rebuild { peers, .. } => Some(peers),
             _ => None,
         });
-        for host in self
-            .refill
-            .iter()
-            .filter(|refill| !refill.is_checked)
+        let unchecked = self.refill.iter().filter(|refill| !refill.is_checked);
+        let hosts: Vec<_> = unchecked
             .flat_map(Refill::hosts)
-        {
+            .map(str::to_owned)
+            .collect();
+        for host in hosts.iter().map(String::as_str) {
             let Some(found) = self.look_at(shell, host).await? else {
                 continue;
             };
@@ -142,7 +143,7 @@ impl Job {
                 host: host.to_owned(),
                 raft_address: found.raft_addresses.first().cloned(),
                 api_address: found.api_addresses.first().cloned(),
-                is_new: tasks().all(|task| task.member.host != host),
+                is_new: tasks.iter().all(|task| task.member.host != host),
                 has_open_raft_port: false,
             };
             let join = MachineAction::Join {

@@ -44,6 +44,8 @@ const POD_JOINS_WITHIN: Duration = Duration::from_secs(20);
 pub struct RunState {
     /// The tasks whose host has the snapshot.
     pub sent: BTreeSet<usize>,
+    /// What the checks have warned of.
+    pub warnings: BTreeSet<String>,
     /// The joins that the runner has not completed itself, and has looked at since.
     examined: BTreeSet<usize>,
     /// The last task that it has carried out, and whether that member needs unseal keys.
