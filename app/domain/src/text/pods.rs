@@ -1,6 +1,6 @@
-//! What plans say about the pods of a StatefulSet.
+//! What plans and issues say about pods.
 
-use quorate_model::{MachineAction, MachineTask, StatefulSet};
+use quorate_model::{ClusterName, Goal, MachineAction, MachineTask, NextStep, StatefulSet};
 
 use super::CONFIRM_SCRIPT;
 
@@ -60,6 +60,35 @@ pub(crate) fn scale_back(set: &StatefulSet) -> String {
     format!(
         "This plan may have left {} scaled down. A new recovery scales it back. To do only that, run this with your kubectl.",
         set.name
+    )
+}
+
+pub(crate) fn find_cause(set: &StatefulSet) -> NextStep {
+    NextStep::command(
+        "Kubernetes starts a pod by itself, once all lower pods are ready. Check the lowest one that is not ready, and its node and claim.".to_owned(),
+        format!("kubectl --namespace {} get pods,pvc --output wide", set.namespace),
+    )
+}
+
+pub(crate) fn replace_without_volume(pod: &str, cluster: &ClusterName) -> NextStep {
+    let goal = Goal::Replace {
+        member: pod.to_owned(),
+        with: Vec::new(),
+    };
+    NextStep::command(
+        format!("If its volume is lost, replace {pod}. The same pod then joins as a new member."),
+        super::command::with_run(&super::plan_command(&goal, cluster, None)),
+    )
+}
+
+pub(crate) fn bind_former_volume() -> String {
+    "If its former volume still exists, bind its claim to that volume again.".to_owned()
+}
+
+pub(crate) fn restart_watchers() -> NextStep {
+    NextStep::command(
+        "Kubernetes may start no pods now, because its programs wait for revisions of the undone data. Restart them on all nodes with this command. Then restart your network plugin and your operators.".to_owned(),
+        r#"for node in $(kubectl get nodes --output 'jsonpath={.items[*].status.addresses[?(@.type=="InternalIP")].address}'); do ssh "$node" 'sudo pkill -x "kube-(controller|scheduler|proxy)|coredns"; sudo systemctl restart kubelet'; done"#.to_owned(),
     )
 }
 

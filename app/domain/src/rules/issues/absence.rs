@@ -60,7 +60,10 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
             .iter()
             .flat_map(|member| advice::reconnect(status, member)),
     );
-    if to_start > 0 && !down.is_empty() {
+    let needs_start = to_start > 0 && !down.is_empty();
+    if needs_start && let Some(set) = status.registration.hosts.deployment.stateful_set() {
+        steps.push(text::pods::find_cause(set));
+    } else if needs_start {
         steps.push(NextStep::manual(text::bring_back_voters(
             to_start,
             &names(&down),

@@ -41,11 +41,11 @@ pub(super) fn reach(member: &MemberStatus<'_>) -> Vec<NextStep> {
 /// no new member while a voter is away.
 pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) -> Vec<NextStep> {
     let name = missing.member.label();
-    let bring_back = NextStep::manual(if missing.has_timed_out() {
-        text::check_timeouts(&[name])
-    } else {
-        text::start_again(name)
-    });
+    let bring_back = match status.registration.hosts.deployment.stateful_set() {
+        Some(set) => text::pods::find_cause(set),
+        None if missing.has_timed_out() => NextStep::manual(text::check_timeouts(&[name])),
+        None => NextStep::manual(text::start_again(name)),
+    };
     if !status.quorum.holds() {
         return vec![bring_back];
     }
@@ -224,6 +224,22 @@ pub(super) fn find_leader(status: &ClusterStatus<'_>) -> Vec<NextStep> {
 
 /// How to bring back a member that lost its data.
 pub(super) fn restore_data(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Vec<NextStep> {
+    if status
+        .registration
+        .hosts
+        .deployment
+        .stateful_set()
+        .is_some()
+    {
+        let replace = status.quorum.holds().then(|| NextStep {
+            plan: Some(Goal::Replace {
+                member: member.member.id.to_string(),
+                with: Vec::new(),
+            }),
+            ..text::pods::replace_without_volume(member.member.label(), &status.registration.name)
+        });
+        return vec![replace.unwrap_or_else(|| NextStep::manual(text::pods::bind_former_volume()))];
+    }
     let mut steps = vec![NextStep::manual(text::start_with_data())];
     if status.quorum.holds() {
         let remove = Action::Remove {

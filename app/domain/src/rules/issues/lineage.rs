@@ -29,13 +29,18 @@ pub(super) fn lineage_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>)
         // The known cluster is intact, so its snapshots continue.
         found.push(split.with_hazard(Some(Hazard::OldVoter), Vec::new()));
     } else if let Some(mut other) = other_history(status) {
-        for node in running_former_voters(status, Some(true)) {
-            let stop = retired::keep_off(status, node, text::stop_former_side(&node.name));
-            other.edit_next_steps(|steps| steps.push(stop));
+        let recovery = status.memory.lineage.recovery.as_ref();
+        // After a takeover, they are the only side that works, and may have overwritten the other one.
+        if recovery.is_some_and(|recovery| !recovery.is_reversed)
+            || !sides(status.observation).is_empty()
+        {
+            for node in running_former_voters(status, Some(true)) {
+                let stop = retired::keep_off(status, node, text::stop_former_side(node.label()));
+                other.edit_next_steps(|steps| steps.push(stop));
+            }
         }
         // Their advice would connect the sides, or restart members of the wrong one.
         // Only the recovered side is known to be safe to repair.
-        let recovery = status.memory.lineage.recovery.as_ref();
         let is_recovered_side = recovery.is_some_and(|recovery| !recovery.is_reversed)
             && sides(status.observation).is_empty()
             && replaced(status).is_none();
@@ -152,7 +157,7 @@ fn replaced(status: &ClusterStatus<'_>) -> Option<Issue> {
 fn abandoned_members(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let abandoned = status.memory.lineage.abandoned.iter();
     for member in abandoned.filter_map(|id| status.member(id)) {
-        let Member { id, name, .. } = member.member;
+        let (id, name) = (&member.member.id, member.member.label());
         found.retain(|issue| issue.member.as_ref() != Some(id));
         let statement = text::abandoned_member(name, advice::replace_damaged(status, &[member]));
         let code = IssueCode::DataDiffers;

@@ -148,7 +148,7 @@ pub(super) fn explain_second_cluster(
     let retired = status.memory.lineage.retired.iter();
     let steps: Vec<NextStep> = retired
         .filter(|node| others.iter().any(|address| is_at(node, address)))
-        .map(|node| keep_off(status, node, text::retired_in_other_cluster(&node.name)))
+        .map(|node| keep_off(status, node, text::retired_in_other_cluster(node.label())))
         .collect();
     if steps.is_empty() {
         return;

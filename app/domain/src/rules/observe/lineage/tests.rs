@@ -179,8 +179,10 @@ fn former_voters_that_take_over_split_the_cluster() {
     let old = TestCluster::voters(3).silent("n1").claims("n2", 9);
     let old = old.says("n3", |says| says.term = Some(Term(9)));
     let old = after_restart(recovered(), old.names("n3", Some("n2")));
-    let view = old.clone().view();
+    let view = old.clone().note(former_voter(Some(true))).view();
     assert_eq!(codes(&view), [IssueCode::ClusterSplit]);
+    let mut steps = view.issues[0].next_steps.iter();
+    assert!(!steps.any(|step| step.text.contains("stop n2")));
     assert!(view.issues[0].text.contains("Only n1 has the writes"));
     assert!(view.sentence.starts_with("The cluster has split."));
     assert_eq!(accepting(&view), Level::Warn);

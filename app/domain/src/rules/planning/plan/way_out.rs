@@ -3,9 +3,9 @@
 
 use quorate_deployments::{Target, remove_snapshots};
 use quorate_model::{
-    Action, ChangeState, Check, ClusterView, Goal, MachineTask, Member, MemberIds, MemberState,
-    MemberView, NextStep, NodeState, Plan, PlanState, PlanStep, PlanStepState, ReasonCode,
-    RecoveryStep, Registration, SourceKind, Task,
+    Action, ChangeState, Check, ClusterView, Deployment, Goal, MachineTask, Member, MemberIds,
+    MemberState, MemberView, NextStep, NodeState, Plan, PlanState, PlanStep, PlanStepState,
+    ReasonCode, RecoveryStep, Registration, SourceKind, Task,
 };
 
 use super::{StepEvidence, Subject, comparison::Comparison, has_other_members};
@@ -27,7 +27,15 @@ pub(super) fn way_out(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep>
 fn next_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
     let view = evidence.view;
     let Some((at, current)) = plan.current() else {
-        return back_to_full_size(plan, evidence);
+        let mut steps = back_to_full_size(plan, evidence);
+        // Only an undo lowers the revision: a restore raises it.
+        if matches!(
+            (&plan.goal, &evidence.registration.hosts.deployment),
+            (Goal::Recover { undo: Some(_), .. }, Deployment::Kubeadm)
+        ) {
+            steps.insert(0, text::pods::restart_watchers());
+        }
+        return steps;
     };
     if matches!(plan.goal, Goal::Reshape { .. }) {
         let may_join = matches!(current.task, Task::AddLearner { .. })
