@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use super::pods::PODS;
+use super::pods::{PODS, advice_after};
 use crate::hosts::lab::{FIRST_HOSTS, Lab, OUTAGE};
 
 const GUIDE: &str = include_str!("../../../../../docs/kubernetes.md");
@@ -60,6 +60,7 @@ fn install(lab: &Lab) {
     let guide = GUIDE.replace("7878 &\n", "7878 &\necho $! >forward.pid\n");
     run_section(lab, &guide, "Install");
     lab.until("curl --fail --silent --output /dev/null $(grep -o 'http://127.0.0.1:7878/[^ ]*' section.log)");
+    assert!(run_section(lab, GUIDE, "Use the command line").contains("data-openbao-2"));
     lab.run("ops", "kill $(cat forward.pid)").success();
     create_token(lab);
     await_green(lab);
@@ -265,11 +266,8 @@ fn dead_node_blocks_evictions_with_the_reason() {
         "ops",
         &format!("ctl replace openbao {lost} --run --reason drill --yes 2>&1"),
     );
-    let advice = refused
-        .stdout
-        .lines()
-        .find_map(|line| line.split_once("switched off, run: "));
-    lab.run("ops", advice.expect(&refused.stdout).1).success();
+    lab.run("ops", advice_after(&refused.stdout, "switched off, run: "))
+        .success();
     let _person = lab.keep_unsealing();
     await_green(&lab);
     lab.assert_healthy("bao", &PODS[..3], &[]);

@@ -84,3 +84,30 @@ fn restores_a_snapshot_and_recovers_from_one_survivor() {
     site.assert_lasts(&FIRST_HOSTS);
     assert_eq!(lab.get("etcd", "late"), None);
 }
+
+#[test]
+fn pods_start_after_an_undone_restore() {
+    let lab = Lab::start(&["kubeadm"]);
+    let mut site = Site::of(&lab, ["etcd"]);
+    site.losing_writes(|site| {
+        site.take_snapshots();
+        create(&lab, "late");
+        site.run("recover etcd --from-snapshot latest");
+        assert_kubernetes_works(&lab, "");
+        let id = &site.json("plans")["items"][0]["id"];
+        let output = site.run(&format!("recover etcd --undo {id}"));
+        lab.until("kubectl get nodes");
+        site.paste(
+            "ops",
+            output
+                .lines()
+                .find(|line| line.contains("restart kubelet"))
+                .unwrap(),
+        );
+    });
+    assert_kubernetes_works(&lab, "late");
+
+    site.lose(&["h2", "h3"]);
+    let output = site.run("recover etcd --gone h2 h3 --dry-run");
+    assert_eq!(output.matches("is declared gone").count(), 2);
+}

@@ -1,8 +1,6 @@
 //! What the runner refuses in Kubernetes, and what other people do to a StatefulSet.
 
-use serde_json::Value;
-
-use super::pods::HELM_UPGRADE;
+use super::pods::{HELM_UPGRADE, advice_after, command_for};
 use crate::hosts::{
     lab::Lab,
     site::{Site, one_command},
@@ -47,20 +45,11 @@ fn pods_of_another_cluster_are_refused() {
 
     lab.ctl("remove bao openbao-2 --reason drill --yes --wait")
         .success();
-    let advice = |view: &Value| {
-        let steps = view["issues"]
-            .as_array()?
-            .iter()
-            .flat_map(|issue| issue["next_steps"].as_array().unwrap());
-        steps
-            .filter_map(|step| step["command"].as_str())
-            .find(|command| command.contains("kubectl"))
-            .map(str::to_owned)
-    };
-    let view = site.await_view("bao", |view| advice(view).is_some());
-    site.paste("ops", &advice(&view).unwrap());
+    site.paste("ops", &site.await_command("with your kubectl"));
     lab.kubectl("exec openbao-2 -- bao status | grep 'Initialized *false'");
-    site.await_view("bao", |view| advice(view).is_none());
+    site.await_view("bao", |view| {
+        command_for(view, "with your kubectl").is_none()
+    });
 }
 
 #[test]
@@ -116,4 +105,35 @@ fn plans_follow_a_scaling_by_helm() {
     let refused = lab.run("ops", scaling.unwrap()["command"].as_str().unwrap());
     assert!(refused.stderr.contains("has grown since"), "{refused:?}");
     site.assert_pods(5);
+}
+
+#[test]
+fn advice_repairs_a_wrong_image_and_a_lost_volume() {
+    let lab = Lab::start(&["pods-shamir"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    let set_image = |tag| {
+        lab.run(
+            "ops",
+            &format!("{HELM_UPGRADE} --set server.image.tag={tag}"),
+        )
+        .success()
+    };
+    set_image("mistyped");
+    let failed = lab.run("ops", &one_command("restart bao")).stdout;
+    assert!(failed.contains("Correct the image"), "{failed}");
+    let pods = site.paste("ops", &site.await_command("starts a pod by itself"));
+    assert!(pods.contains("ImagePull"), "{pods}");
+    set_image("bao");
+    site.paste("ops", advice_after(&failed, "continue with: "));
+    site.assert_pods(3);
+
+    site.lose_volumes(&["openbao-0"]);
+    site.paste(
+        "ops",
+        &(site
+            .await_command("If its volume is lost")
+            .replace('…', "drill")
+            + " --yes"),
+    );
+    site.assert_pods(3);
 }

@@ -1,6 +1,7 @@
 //! What tests do with the StatefulSet of a lab, and how they judge it.
 
 use quorate_test_base::wait;
+use serde_json::Value;
 
 use crate::hosts::{lab::Lab, site::Site};
 
@@ -15,6 +16,21 @@ pub const PODS: [&str; 5] = [
 /// Add `--set` to it.
 pub const HELM_UPGRADE: &str =
     "helm upgrade --namespace openbao openbao /opt/lab/kubernetes/openbao --reuse-values";
+
+/// The rest of the first line that has `start`.
+#[track_caller]
+pub fn advice_after<'a>(output: &'a str, start: &str) -> &'a str {
+    let advice = output.lines().find_map(|line| line.split_once(start));
+    advice.expect(output).1
+}
+
+/// The command of the first next step whose text has `part`.
+pub fn command_for(view: &Value, part: &str) -> Option<String> {
+    let issues = view["issues"].as_array()?.iter();
+    let mut steps = issues.flat_map(|issue| issue["next_steps"].as_array().unwrap());
+    let step = steps.find(|step| step["text"].as_str().unwrap().contains(part))?;
+    step["command"].as_str().map(str::to_owned)
+}
 
 impl Lab {
     #[track_caller]
@@ -50,6 +66,11 @@ impl Site<'_, 1> {
         let mut words: Vec<_> = job.expect(reason).split(' ').collect();
         words[1] = self.clusters[0];
         self.run(&words.join(" "))
+    }
+
+    pub fn await_command(&self, part: &str) -> String {
+        let view = self.await_view(self.clusters[0], |view| command_for(view, part).is_some());
+        command_for(&view, part).unwrap()
     }
 
     /// Nothing starts before all of them are lost. Otherwise `retry_join` could heal the cluster.

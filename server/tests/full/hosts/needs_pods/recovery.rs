@@ -1,6 +1,6 @@
 //! Lost volumes and restored snapshots in a StatefulSet.
 
-use super::pods::{HELM_UPGRADE, PODS};
+use super::pods::{HELM_UPGRADE, PODS, advice_after};
 use crate::hosts::{
     lab::Lab,
     site::{Site, one_command},
@@ -116,10 +116,7 @@ fn interrupted_rebuild_returns_to_its_replicas() {
         assert_eq!(replicas(), "3");
 
         let output = interrupt_at("0");
-        let resume = output
-            .lines()
-            .find_map(|line| line.split_once("continue with: "));
-        lab.run("ops", resume.unwrap().1).success();
+        site.paste("ops", advice_after(&output, "continue with: "));
     });
     site.assert_pods_return(3);
     assert_eq!(lab.get("bao", "late"), None);
@@ -131,4 +128,33 @@ fn interrupted_rebuild_returns_to_its_replicas() {
         lab.kubectl("exec openbao-0 -- sh -c 'ls -a /openbao/data | grep snap || true'"),
         ""
     );
+}
+
+#[test]
+fn pods_of_a_lost_zone_cannot_return_with_their_data() {
+    let lab = Lab::start(&["pods-auto"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    // Where the lines of a real database end is random.
+    let functions = include_str!("../../../../deployments/src/statefulset/pod.sh");
+    lab.kubectl(&format!(
+        "exec --stdin openbao-2 -- sh <<'END'\n{functions}\nprintf 'x\\0core/keyring' >/tmp/db; DATA_DIR=/tmp DATABASE=db has_keyring\nEND"
+    ));
+
+    site.losing_writes(|site| {
+        lab.kubectl("taint nodes --all zone=lost:NoSchedule");
+        lab.kubectl("delete pod openbao-0 openbao-1");
+        site.await_view("bao", |view| {
+            view["quorum"]["answering"] == 1 && view["leader"]["status"] != "agreed"
+        });
+        let stopped = lab
+            .run(
+                "ops",
+                &one_command("recover bao --gone openbao-0 openbao-1"),
+            )
+            .stdout;
+        site.paste("ops", advice_after(&stopped, "lost for good, delete it: "));
+        lab.kubectl("taint nodes --all zone-");
+        site.paste("ops", advice_after(&stopped, "continue with: "));
+    });
+    site.assert_pods_return(3);
 }
