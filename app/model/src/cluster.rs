@@ -152,7 +152,11 @@ impl Member {
     /// Its name for people, never for commands.
     #[must_use]
     pub fn label(&self) -> &str {
-        self.id.label(&self.name, &self.address)
+        match &self.api_address {
+            // The Raft address after a rebuild may be unknown.
+            Some(address) if self.address.is_empty() => self.id.label(&self.name, address),
+            _ => self.id.label(&self.name, &self.address),
+        }
     }
 }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     ClusterHosts, ClusterName, Kind, OpenPlan, Policy, PolicyAction, PolicyStatus, Reservation,
-    Thresholds,
+    StatefulSet, Thresholds,
 };
 
 /// The maintenance, the plan and the policy of a cluster.
@@ -81,4 +81,12 @@ pub struct Registration {
     pub policy: Option<Policy>,
     /// The absolute path of Quorate's configuration, unless commands find it by default.
     pub config_file: Option<String>,
+}
+
+impl Registration {
+    /// The StatefulSet whose pods are the members.
+    #[must_use]
+    pub const fn stateful_set(&self) -> Option<&StatefulSet> {
+        self.hosts.deployment.stateful_set()
+    }
 }

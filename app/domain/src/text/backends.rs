@@ -31,7 +31,7 @@ impl<'a> CommandEndpoint<'a> {
     pub(crate) fn new(address: &'a str, registration: &'a Registration) -> Self {
         Self {
             address,
-            stateful_set: registration.hosts.deployment.stateful_set(),
+            stateful_set: registration.stateful_set(),
             ca_file: registration.ca_file.as_deref(),
             tls_server_name: registration.tls_server_name.as_deref(),
         }

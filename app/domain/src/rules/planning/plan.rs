@@ -219,15 +219,7 @@ fn assemble_recovery(
     let count = u32::try_from(voters.len()).unwrap_or(u32::MAX);
     let members = recovery.members.iter().map(|member| PictureMember {
         id: member.id.clone(),
-        // The Raft address after a rebuild may be unknown.
-        name: match member
-            .api_address
-            .as_deref()
-            .filter(|_| member.address.is_empty())
-        {
-            Some(address) => member.id.label(&member.name, address).to_owned(),
-            None => member.label().to_owned(),
-        },
+        name: member.label().to_owned(),
         role: member.role,
         state: MemberState::InStep,
         zone: member.zone.clone(),

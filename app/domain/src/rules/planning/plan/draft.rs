@@ -85,7 +85,7 @@ impl<'a> Draft<'a> {
             Some(id) => id.label(&who.name, &who.address),
             None => who.name.as_str(),
         };
-        let set = self.registration.hosts.deployment.stateful_set();
+        let set = self.registration.stateful_set();
         let pod = set.and_then(|set| set.pod_of(&who.address));
         (step.text, step.detail) = text::step_text(
             &step,

@@ -88,7 +88,7 @@ impl Draft<'_> {
         while let Some(old) = later.pop() {
             self.remove(&old.id)?;
         }
-        match self.registration.hosts.deployment.stateful_set() {
+        match self.registration.stateful_set() {
             Some(set) => self.scale_down(set, &leaving),
             None => leaving.iter().for_each(|member| self.keep_off(member)),
         }
@@ -314,8 +314,6 @@ impl Draft<'_> {
                 added.name = join.member.name;
             } else if let Some(pod) = self
                 .registration
-                .hosts
-                .deployment
                 .stateful_set()
                 .and_then(|set| set.pod_of(&who.address))
             {

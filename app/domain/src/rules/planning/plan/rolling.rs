@@ -136,7 +136,7 @@ impl Draft<'_> {
 
     fn in_order(&self) -> Vec<MemberView> {
         let mut members = self.view.members.clone();
-        if let Some(set) = self.registration.hosts.deployment.stateful_set() {
+        if let Some(set) = self.registration.stateful_set() {
             members.sort_by_key(|member| set.number_of(&member.address));
         }
         members.sort_by_key(|member| {

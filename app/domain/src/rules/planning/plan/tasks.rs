@@ -18,7 +18,7 @@ pub(crate) fn placed(
     identity: PodIdentity,
     registration: &Registration,
 ) -> MachineTask {
-    let set = registration.hosts.deployment.stateful_set();
+    let set = registration.stateful_set();
     if let Some(pod) = set.and_then(|set| set.pod_of(&task.member.host)) {
         (task.member.name, task.member.host) = (pod.clone(), pod);
         task.identity = Some(identity);
@@ -52,7 +52,7 @@ pub(super) fn assign(
     registration: &Registration,
 ) {
     let task = placed(task, identity_of(view), registration);
-    let set = registration.hosts.deployment.stateful_set();
+    let set = registration.stateful_set();
     if let Some(words) = set.and_then(|set| text::pods::step(&task, set)) {
         (step.text, step.detail) = words;
     }

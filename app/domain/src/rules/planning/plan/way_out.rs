@@ -60,12 +60,7 @@ fn next_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> {
             && (!plan.has_begun_to_rewrite() || !back.is_empty());
         let retired: Vec<&str> = retired.iter().map(|member| member.label()).collect();
         // The retired pods of a StatefulSet are empty by then.
-        let must_stay_off = evidence
-            .registration
-            .hosts
-            .deployment
-            .stateful_set()
-            .is_none()
+        let must_stay_off = evidence.registration.stateful_set().is_none()
             && plan.has_begun_to_rewrite()
             && !retired.is_empty();
         let warning = must_stay_off.then(|| text::keep_retired_off(&retired));
@@ -251,13 +246,7 @@ fn back_to_full_size(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<NextStep> 
         .filter_map(|member| reusable(member, plan, evidence));
     let mut with: Vec<String> = learners.chain(machines).collect();
     with.resize(missing, text::SOME_ADDRESS.to_owned());
-    if evidence
-        .registration
-        .hosts
-        .deployment
-        .stateful_set()
-        .is_some()
-    {
+    if evidence.registration.stateful_set().is_some() {
         with.clear();
     }
     let goal = Goal::resize(u32::try_from(were).unwrap_or(u32::MAX), with);

@@ -186,13 +186,7 @@ impl Choice<'_> {
             .map(|survivor| survivor.member.clone())
             .collect();
         let voters = all().filter(|survivor| survivor.member.role == Role::Voter);
-        let set = self
-            .situation
-            .state
-            .registration
-            .hosts
-            .deployment
-            .stateful_set();
+        let set = self.situation.state.registration.stateful_set();
         let pod_number = |member: &Member| set?.number_of(member.api_address.as_ref()?);
         let members: Vec<Member> = match (self.source, self.method) {
             (ChosenSource::Member(survivor), _) => vec![Member {
@@ -418,12 +412,7 @@ struct Steps<'a> {
 impl Steps<'_> {
     /// A pod is rewritten while it runs, because it may not return after a stop.
     const fn has_pods(&self) -> bool {
-        self.facts
-            .registration
-            .hosts
-            .deployment
-            .stateful_set()
-            .is_some()
+        self.facts.registration.stateful_set().is_some()
     }
 
     fn push(&mut self, step: Step, member: Option<&Member>, group: Option<&String>) {

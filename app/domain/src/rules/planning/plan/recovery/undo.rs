@@ -177,7 +177,7 @@ pub(crate) fn left_stopped(plan: &Plan) -> Option<NextStep> {
 
 /// The command that ends the temporary scaling of a rebuild. After half an undo, the pods must stay off.
 pub(crate) fn scale_back(plan: &Plan, registration: &Registration) -> Option<NextStep> {
-    let set = registration.hosts.deployment.stateful_set()?;
+    let set = registration.stateful_set()?;
     let emptying = begun(plan, &[Step::Empty]).find_map(|step| step.machine_task.clone())?;
     let start = MachineTask {
         action: MachineAction::Start,
@@ -378,13 +378,7 @@ pub(super) fn plan(
     }
     let recovery = result(id, members, way_back);
     if let Some(node) = recovery.retired.first()
-        && situation
-            .state
-            .registration
-            .hosts
-            .deployment
-            .stateful_set()
-            .is_some()
+        && situation.state.registration.stateful_set().is_some()
     {
         return Err(invalid(text::pods::cannot_keep_off(node.label())));
     }
