@@ -34,6 +34,31 @@ pub(crate) fn script(task: &MachineTask, target: &Target<'_>, set: &StatefulSet)
     parts.joined().build()
 }
 
+/// Creates the pod of `task` with its claim, although a lower pod is not ready. It leaves a running pod alone.
+#[must_use]
+pub fn start_waiting_pod(task: &MachineTask, target: &Target<'_>, set: &StatefulSet) -> Script {
+    Parts::new(task, target, set).map_or_else(task::unsupported, |parts| {
+        parts.calling("start_waiting_pod").build()
+    })
+}
+
+/// Binds the claim of `pod` to a released volume, whose name the user fills in. It deletes the present claim, but
+/// only if that volume has belonged to this pod.
+#[must_use]
+pub fn bind_former_volume(pod: &str, target: &Target<'_>, set: &StatefulSet) -> String {
+    let namespace = Reported::name(&set.namespace);
+    let pod = Reported::name(pod);
+    let claim = format!("{}-{pod}", Reported::name(volume_name(target)));
+    let require =
+        |path, value: &str| format!(r#"{{"op":"test","path":"{path}","value":"{value}"}}"#);
+    format!(
+        r#"kubectl patch pv VOLUME --type json --patch '[{},{},{},{{"op":"remove","path":"/spec/claimRef/uid"}}]' && kubectl --namespace {namespace} delete pvc/{claim} pod/{pod}"#,
+        require("/status/phase", "Released"),
+        require("/spec/claimRef/namespace", namespace.as_ref()),
+        require("/spec/claimRef/name", &claim),
+    )
+}
+
 /// The text for `sh -c` that calls one function of the client.
 pub(crate) fn calling(
     function: &'static str,
@@ -41,12 +66,10 @@ pub(crate) fn calling(
     target: &Target<'_>,
     set: &StatefulSet,
 ) -> String {
-    let Some(mut parts) = Parts::new(task, target, set) else {
-        return task::unsupported().paste();
-    };
-    parts.client.is_check = false;
-    parts.client.run(&[function]);
-    parts.joined().text()
+    match Parts::new(task, target, set) {
+        Some(parts) => parts.calling(function).text(),
+        None => task::unsupported().paste(),
+    }
 }
 
 type Calls = &'static [&'static str];
@@ -155,7 +178,7 @@ impl Parts {
         client.set("POD", Reported::name(&set.pod(number)));
         client.set("NUMBER", number.to_string());
         client.set("CONTAINER", layout.map_or("", |layout| &layout.container));
-        client.set("VOLUME", layout.map_or("data", |layout| &layout.volume));
+        client.set("VOLUME", volume_name(target));
         client.set("ATTEMPT", task.attempt.to_string());
         client.set("REMEDY", remedy);
         if !target.is_inspected {
@@ -184,6 +207,12 @@ impl Parts {
         }
     }
 
+    fn calling(mut self, function: &'static str) -> Builder {
+        self.client.is_check = false;
+        self.client.run(&[function]);
+        self.joined()
+    }
+
     fn joined(mut self) -> Builder {
         self.pod.check(&["find_data"]);
         self.client.with_pod_script(self.pod)
@@ -196,6 +225,12 @@ fn installation<'a>(target: &Target<'a>) -> Option<&'a Installation> {
         .installations
         .iter()
         .max_by_key(|found| found.saved_at)
+}
+
+/// The name of the claim template. Without an inspection, it is that of the charts.
+fn volume_name<'a>(target: &Target<'a>) -> &'a str {
+    let layout = installation(target).and_then(|found| found.pod.as_ref());
+    layout.map_or("data", |layout| &layout.volume)
 }
 
 /// Separated by spaces.

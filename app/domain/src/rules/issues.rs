@@ -24,6 +24,7 @@ mod latent;
 mod lineage;
 mod member;
 mod note;
+mod pods;
 pub(crate) mod policy;
 mod retired;
 mod snapshot;

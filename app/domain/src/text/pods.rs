@@ -81,14 +81,22 @@ pub(crate) fn replace_without_volume(pod: &str, cluster: &ClusterName) -> NextSt
     )
 }
 
-pub(crate) fn bind_former_volume() -> String {
-    "If its former volume still exists, bind its claim to that volume again.".to_owned()
+pub(crate) fn bind_former_volume(pod: &str) -> String {
+    format!(
+        "If `kubectl get pv` lists a released volume of {pod}, run this with its name as VOLUME. The pod then starts with that data, and its new, empty claim is deleted."
+    )
+}
+
+pub(crate) fn start_waiting_pod(pod: &str) -> String {
+    format!(
+        "If {pod} is missing but still has its claim, it only waits for a lower pod. Run this with your kubectl to start it now."
+    )
 }
 
 pub(crate) fn restart_watchers() -> NextStep {
     NextStep::command(
         "Kubernetes may start no pods now, because its programs wait for revisions of the undone data. Restart them on all nodes with this command. Then restart your network plugin and your operators.".to_owned(),
-        r#"for node in $(kubectl get nodes --output 'jsonpath={.items[*].status.addresses[?(@.type=="InternalIP")].address}'); do ssh "$node" 'sudo pkill -x "kube-(controller|scheduler|proxy)|coredns"; sudo systemctl restart kubelet'; done"#.to_owned(),
+        r#"until nodes=$(kubectl get nodes --output 'jsonpath={.items[*].status.addresses[?(@.type=="InternalIP")].address}'); do sleep 5; done; for node in $(echo "$nodes"); do ssh "$node" 'sudo pkill -x "kube-(controller|scheduler|proxy)|coredns"; sudo systemctl restart kubelet'; done"#.to_owned(),
     )
 }
 

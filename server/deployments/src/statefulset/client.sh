@@ -243,7 +243,8 @@ scale_to() {
 
 # Each change of the status reorders the managers.
 remove_field_manager() {
-  index=$(of_set '{range .metadata.managedFields[*]}{.manager}{"\n"}{end}' | awk '$0 == "quorate" { print NR - 1 }')
+  managers=$(of_set '{range .metadata.managedFields[*]}{.manager}{"\n"}{end}') || return
+  index=$(echo "$managers" | awk '$0 == "quorate" { print NR - 1 }')
   entry=/metadata/managedFields/$index
   [ -z "$index" ] || namespaced patch statefulset "$STATEFULSET" --type json >/dev/null 2>&1 \
     --patch "[{\"op\":\"test\",\"path\":\"$entry/manager\",\"value\":\"quorate\"},{\"op\":\"remove\",\"path\":\"$entry\"}]"
@@ -300,6 +301,7 @@ scale_down() {
     fail "This script has run before, and $STATEFULSET has grown since. $POD may be a member again, so nothing was changed. To shrink it, plan a new resize."
   fi
   [ "$REPLICAS" -le "$NUMBER" ] || scale_to "$NUMBER" ""
+  namespaced annotate statefulset "$STATEFULSET" --overwrite "quorate-removed-$NUMBER=$JOB" >/dev/null
   delete_pod
   if [ "$WHEN_SCALED" = Delete ]; then
     say "The policy of $STATEFULSET makes Kubernetes delete the claims of $POD."
@@ -308,7 +310,6 @@ scale_down() {
     empty_volume
     say "The claim $VOLUME-$POD stays. Delete it when you no longer need that data."
   fi
-  namespaced annotate statefulset "$STATEFULSET" --overwrite "quorate-removed-$NUMBER=$JOB" >/dev/null
 }
 
 # The StatefulSet adopts a pod with its labels and the right name.
@@ -358,6 +359,13 @@ start_pod() {
   fi
   await_condition "$POD does not start" has_started
   say "$POD runs on the node $NODE."
+}
+
+# Outside of a plan, nothing may scale: a recovery keeps former voters off that way.
+start_waiting_pod() {
+  [ "$REPLICAS" -gt "$NUMBER" ] || fail "$STATEFULSET is scaled to $REPLICAS, so $POD must not run. Nothing was changed."
+  require_claim
+  start_pod
 }
 
 # The claim records the old pod, so that a second run leaves the new one alone.

@@ -3,7 +3,7 @@
 
 use quorate_model::{Answer, NextStep};
 
-use super::advice;
+use super::{advice, pods};
 use crate::{
     rules::observe::status::{ClusterStatus, MemberStatus},
     text,
@@ -61,8 +61,8 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
             .flat_map(|member| advice::reconnect(status, member)),
     );
     let needs_start = to_start > 0 && !down.is_empty();
-    if needs_start && let Some(set) = status.registration.hosts.deployment.stateful_set() {
-        steps.push(text::pods::find_cause(set));
+    if needs_start && let Some(set) = status.registration.stateful_set() {
+        steps.extend(pods::bring_back(status, set, &down));
     } else if needs_start {
         steps.push(NextStep::manual(text::bring_back_voters(
             to_start,

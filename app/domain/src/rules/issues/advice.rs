@@ -4,6 +4,7 @@ use quorate_model::{
     Action, Answer, Divergence, Goal, MemberIds, MemberState, NextStep, NodeReport, Role, StoreSize,
 };
 
+use super::pods;
 use crate::{
     rules::observe::status::{ClusterStatus, MemberStatus},
     text,
@@ -41,7 +42,7 @@ pub(super) fn reach(member: &MemberStatus<'_>) -> Vec<NextStep> {
 /// no new member while a voter is away.
 pub(super) fn replace(status: &ClusterStatus<'_>, missing: &MemberStatus<'_>) -> Vec<NextStep> {
     let name = missing.member.label();
-    let bring_back = match status.registration.hosts.deployment.stateful_set() {
+    let bring_back = match status.registration.stateful_set() {
         Some(set) => text::pods::find_cause(set),
         None if missing.has_timed_out() => NextStep::manual(text::check_timeouts(&[name])),
         None => NextStep::manual(text::start_again(name)),
@@ -224,21 +225,9 @@ pub(super) fn find_leader(status: &ClusterStatus<'_>) -> Vec<NextStep> {
 
 /// How to bring back a member that lost its data.
 pub(super) fn restore_data(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> Vec<NextStep> {
-    if status
-        .registration
-        .hosts
-        .deployment
-        .stateful_set()
-        .is_some()
-    {
-        let replace = status.quorum.holds().then(|| NextStep {
-            plan: Some(Goal::Replace {
-                member: member.member.id.to_string(),
-                with: Vec::new(),
-            }),
-            ..text::pods::replace_without_volume(member.member.label(), &status.registration.name)
-        });
-        return vec![replace.unwrap_or_else(|| NextStep::manual(text::pods::bind_former_volume()))];
+    let set = status.registration.stateful_set();
+    if let Some(step) = set.and_then(|set| pods::restore_data(status, set, member)) {
+        return vec![step];
     }
     let mut steps = vec![NextStep::manual(text::start_with_data())];
     if status.quorum.holds() {

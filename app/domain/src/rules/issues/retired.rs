@@ -3,10 +3,10 @@
 use quorate_deployments::{Target, script};
 use quorate_model::{
     Issue, IssueCode, MachineAction, MachineTask, Member, MemberId, NextStep, Note, PeerAddress,
-    PodIdentity, Severity, TaskMember,
+    Severity, TaskMember,
 };
 
-use super::issue_key;
+use super::{issue_key, pods};
 use crate::{
     rules::{observe::status::ClusterStatus, planning::plan::tasks},
     text,
@@ -18,29 +18,8 @@ pub(super) fn keep_off(status: &ClusterStatus<'_>, node: &Member, advice: String
 }
 
 fn with_script(status: &ClusterStatus<'_>, node: TaskMember, advice: String) -> NextStep {
-    if status
-        .registration
-        .hosts
-        .deployment
-        .stateful_set()
-        .is_some()
-    {
-        // A job moves data only once, and a pod with the same ID can be removed again later.
-        let job = format!(
-            "retired-{}",
-            status.observation.taken_at.unix_ms() / 600_000
-        );
-        let identity = PodIdentity {
-            cluster_id: status.memory.lineage.cluster_id.clone(),
-            member_ids: Vec::new(),
-        };
-        let task = MachineTask::new(&job, node, MachineAction::Retire);
-        let task = tasks::placed(task, identity, status.registration);
-        let script = script(&task, &Target::of(status.registration));
-        return NextStep::command(
-            text::pods::empty_pod(&advice, &task.member.host),
-            script.paste(),
-        );
+    if status.registration.stateful_set().is_some() {
+        return pods::retire(status, node, &advice);
     }
     let task = MachineTask::new("", node, MachineAction::KeepOff);
     let script = script(&task, &Target::of(status.registration));

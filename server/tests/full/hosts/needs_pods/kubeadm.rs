@@ -96,7 +96,6 @@ fn pods_start_after_an_undone_restore() {
         assert_kubernetes_works(&lab, "");
         let id = &site.json("plans")["items"][0]["id"];
         let output = site.run(&format!("recover etcd --undo {id}"));
-        lab.until("kubectl get nodes");
         site.paste(
             "ops",
             output

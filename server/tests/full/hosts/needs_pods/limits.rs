@@ -137,3 +137,30 @@ fn advice_repairs_a_wrong_image_and_a_lost_volume() {
     );
     site.assert_pods(3);
 }
+
+#[test]
+fn advice_restores_the_quorum_without_a_recovery() {
+    let lab = Lab::start(&["pods-shamir"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    let volume = |pod| lab.field(&format!("pvc/data-openbao-{pod}"), ".spec.volumeName");
+    let former = volume(1);
+    site.lose_volumes(&["openbao-1"]);
+    site.await_command("If its volume is lost");
+    lab.kubectl("delete pod openbao-2");
+    let start = site.await_command("If openbao-2 is missing");
+    assert!(site.paste("ops", &start).contains("Created openbao-2"));
+    site.await_command("If its volume is lost");
+    lab.put("bao", "again", "written");
+
+    lab.kubectl("delete pod openbao-2");
+    let bind = site.await_command("a released volume of openbao-1");
+    let empty = volume(1);
+    assert_ne!(
+        lab.run("ops", &bind.replace("VOLUME", &volume(0))).code,
+        Some(0)
+    );
+    assert_eq!(volume(1), empty);
+    site.paste("ops", &bind.replace("VOLUME", &former));
+    site.assert_pods(3);
+    assert_eq!(volume(1), former);
+}
