@@ -274,7 +274,7 @@ print_logs() {
         units+=("$unit")
     done
     for name in "${units[@]}"; do
-        journalctl --directory "$1/upper/var/log/journal" --quiet --lines 20 --unit "$name" | cut -c -300 || true
+        journalctl --directory "$1/upper/var/log/journal" --quiet --lines 20 --unit "$name" | cut -c -500 || true
     done
 }
 

@@ -40,6 +40,8 @@ remove_node_cgroups() {
 # HOST. Node N has the pods 10.78.N.0/24, and Services are in 10.79.0.0/24.
 route_pods() {
     local number
+    # A new namespace inherits this from the machine, and a host cannot change it.
+    nsenter --net="/run/netns/$NETWORK.$1" sh -c 'echo 1 >/proc/sys/net/ipv4/ip_forward'
     {
         echo 'route add default via 10.77.0.1'
         [ "$1" != ops ] || echo "route add 10.79.0.0/24 via $(address h1)"
