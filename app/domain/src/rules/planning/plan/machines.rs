@@ -74,9 +74,12 @@ impl<'a> Draft<'a> {
         let mut task = text::of_backend(kind)
             .join_task(&self.view, address, name)
             .unwrap_or_else(usual);
-        let old = self
-            .predecessor(address)
-            .filter(|old| old.state != MemberState::NotStarted);
+        // OpenBao and Vault list only nodes that have run. One that returns empty after the preview must not change
+        // the digest.
+        let has_run = |old: &&MemberView| {
+            old.state != MemberState::NotStarted || kind.membership_rules().join.may_need_unseal()
+        };
+        let old = self.predecessor(address).filter(has_run);
         task.member.is_new = old.is_none();
         if let Some(api_address) = old.and_then(|old| old.api_address.clone())
             && !kind.membership_rules().join.uses_api_address()

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_model::{Deployment, Plan};
+use quorate_model::{Answer, Deployment, Plan};
 
 use super::{
     super::{Subject, plan},
@@ -19,7 +19,7 @@ fn set() -> StatefulSet {
 }
 
 /// The first of `pods` leads.
-fn planned(pods: &[u32], dead: Option<u32>, goal: &Goal) -> Planned<Plan> {
+fn cluster(pods: &[u32], dead: Option<u32>) -> TestCluster {
     let mut cluster = TestCluster::voters(pods.len().try_into().unwrap()).openbao();
     for (index, pod) in (1..).zip(pods) {
         let id = format!("n{index}");
@@ -31,6 +31,10 @@ fn planned(pods: &[u32], dead: Option<u32>, goal: &Goal) -> Planned<Plan> {
             cluster = cluster.silent(&id);
         }
     }
+    cluster
+}
+
+fn planned(cluster: TestCluster, goal: &Goal) -> Planned<Plan> {
     let mut registration = cluster.registration();
     registration.hosts.deployment = Deployment::StatefulSet(set());
     plan(
@@ -88,7 +92,8 @@ fn each_resize_ends_with_the_first_pods() {
         for _ in 0..pods.len() {
             pods.rotate_left(1);
             for voters in (1..=5).filter(|voters| mask + 1 != 1 << voters) {
-                let plan = planned(&pods, None, &Goal::resize(voters, Vec::new())).unwrap();
+                let plan =
+                    planned(cluster(&pods, None), &Goal::resize(voters, Vec::new())).unwrap();
                 assert_eq!(
                     play(&pods, &plan),
                     ((0..voters).collect(), voters),
@@ -109,8 +114,18 @@ fn replace(pod: &str, with: &[&str]) -> Goal {
 #[test]
 fn pod_is_replaced_in_place() {
     for (pod, dead) in [("bao-0", None), ("bao-1", Some(1)), ("bao-2", None)] {
-        let plan = planned(&[0, 1, 2], dead, &replace(pod, &[])).unwrap();
+        let plan = planned(cluster(&[0, 1, 2], dead), &replace(pod, &[])).unwrap();
         assert_eq!(play(&[0, 1, 2], &plan), (vec![0, 1, 2], 3));
+    }
+}
+
+#[test]
+fn preview_holds_when_the_pod_returns() {
+    let goal = replace("bao-1", &[]);
+    let preview = planned(cluster(&[0, 1, 2], Some(1)), &goal).unwrap();
+    for answer in [Answer::NotStarted, Answer::Sealed] {
+        let returned = cluster(&[0, 1, 2], Some(1)).answer("n2", answer);
+        assert_eq!(planned(returned, &goal).unwrap().digest, preview.digest);
     }
 }
 
@@ -126,7 +141,7 @@ fn goals_that_kubernetes_cannot_follow_are_refused() {
             "bao-0 to bao-5",
         ),
     ] {
-        let checks = planned(&[0, 1, 2, 3, 4], dead, &goal).unwrap_err();
+        let checks = planned(cluster(&[0, 1, 2, 3, 4], dead), &goal).unwrap_err();
         assert!(checks[0].text.contains(reason), "{checks:?}");
     }
 }
