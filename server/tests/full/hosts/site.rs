@@ -109,13 +109,18 @@ impl<'a, const CLUSTERS: usize> Site<'a, CLUSTERS> {
     /// Returns when Quorate has noticed it.
     pub fn lose(&self, hosts: &[&str]) {
         hosts.iter().for_each(|host| self.lab.power_off(host));
+        self.await_loss(hosts.len());
+    }
+
+    /// Waits until Quorate misses this many of three voters, and any election is over.
+    pub fn await_loss(&self, count: usize) {
         for cluster in self.clusters {
             self.await_view(cluster, |view| {
                 let has_leader = view["leader"]["status"] == "agreed";
                 view["verdict"] != "ok"
-                    && view["quorum"]["answering"] == 3 - hosts.len()
+                    && view["quorum"]["answering"] == 3 - count
                     && view["quorum"]["participating"] != 3
-                    && has_leader == (hosts.len() == 1)
+                    && has_leader == (count == 1)
             });
         }
     }

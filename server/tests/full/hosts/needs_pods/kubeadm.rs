@@ -44,7 +44,7 @@ fn damaged_member_is_replaced_on_its_machine() {
 
     // Its manifest is that of a new cluster with one member.
     lab.run("h1", DAMAGE).success();
-    site.await_view("etcd", |view| view["quorum"]["participating"] == 2);
+    site.await_loss(1);
     site.run_documented("damaged data");
     site.assert_members(&FIRST_HOSTS);
     assert_kubernetes_works(&lab, "early");
@@ -75,9 +75,7 @@ fn restores_a_snapshot_and_recovers_from_one_survivor() {
         for host in ["h1", "h2"] {
             lab.run(host, DAMAGE).success();
         }
-        site.await_view("etcd", |view| {
-            view["quorum"]["answering"] == 1 && view["leader"]["status"] != "agreed"
-        });
+        site.await_loss(2);
         site.run_documented("two disks lost");
     });
     assert_kubernetes_works(&lab, "early later");

@@ -101,7 +101,7 @@ fn vault_replaces_a_crashing_pod() {
     let damage = "cd /openbao/data; rm vault.db; echo damaged >vault.db; (sleep 1; killall vault) >/dev/null 2>&1 &";
     lab.kubectl(&format!("exec openbao-1 -- sh -c '{damage}'"));
     lab.until("kubectl --namespace openbao get pod openbao-1 | grep CrashLoopBackOff");
-    site.await_view("vault", |view| view["quorum"]["participating"] == 2);
+    site.await_loss(1);
     site.run("replace vault openbao-1");
     assert_eq!(
         lab.kubectl("exec openbao-1 -- sh -c 'cat /openbao/data/.quorate/*/former/vault.db'"),
