@@ -42,21 +42,13 @@ pub fn start_waiting_pod(task: &MachineTask, target: &Target<'_>, set: &Stateful
     })
 }
 
-/// Binds the claim of `pod` to a released volume, whose name the user fills in. It deletes the present claim, but
-/// only if that volume has belonged to this pod.
+/// Gives the pod of `task` its last released volume back, once the user has confirmed it in `QUORATE_VOLUME`. That
+/// deletes the present claim, so it refuses one that has any data of a member.
 #[must_use]
-pub fn bind_former_volume(pod: &str, target: &Target<'_>, set: &StatefulSet) -> String {
-    let namespace = Reported::name(&set.namespace);
-    let pod = Reported::name(pod);
-    let claim = format!("{}-{pod}", Reported::name(volume_name(target)));
-    let require =
-        |path, value: &str| format!(r#"{{"op":"test","path":"{path}","value":"{value}"}}"#);
-    format!(
-        r#"kubectl patch pv VOLUME --type json --patch '[{},{},{},{{"op":"remove","path":"/spec/claimRef/uid"}}]' && kubectl --namespace {namespace} delete pvc/{claim} pod/{pod}"#,
-        require("/status/phase", "Released"),
-        require("/spec/claimRef/namespace", namespace.as_ref()),
-        require("/spec/claimRef/name", &claim),
-    )
+pub fn bind_former_volume(task: &MachineTask, target: &Target<'_>, set: &StatefulSet) -> Script {
+    Parts::new(task, target, set).map_or_else(task::unsupported, |parts| {
+        parts.calling("bind_former_volume").build()
+    })
 }
 
 /// The text for `sh -c` that calls one function of the client.

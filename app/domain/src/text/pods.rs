@@ -83,7 +83,7 @@ pub(crate) fn replace_without_volume(pod: &str, cluster: &ClusterName) -> NextSt
 
 pub(crate) fn bind_former_volume(pod: &str) -> String {
     format!(
-        "If `kubectl get pv` lists a released volume of {pod}, run this with its name as VOLUME. The pod then starts with that data, and its new, empty claim is deleted."
+        "If only its claim was deleted, the data may be on a released volume of {pod}. Run this with your kubectl: it finds that volume and, once you confirm, replaces the empty claim."
     )
 }
 
@@ -96,7 +96,7 @@ pub(crate) fn start_waiting_pod(pod: &str) -> String {
 pub(crate) fn restart_watchers() -> NextStep {
     NextStep::command(
         "Kubernetes may start no pods now, because its programs wait for revisions of the undone data. Restart them on all nodes with this command. Then restart your network plugin and your operators.".to_owned(),
-        r#"until nodes=$(kubectl get nodes --output 'jsonpath={.items[*].status.addresses[?(@.type=="InternalIP")].address}'); do sleep 5; done; for node in $(echo "$nodes"); do ssh "$node" 'sudo pkill -x "kube-(controller|scheduler|proxy)|coredns"; sudo systemctl restart kubelet'; done"#.to_owned(),
+        r#"for try in $(seq 40); do nodes=$(kubectl get nodes --request-timeout 10s --output 'jsonpath={.items[*].status.addresses[?(@.type=="InternalIP")].address}') && break; sleep 5; done; [ -n "$nodes" ] && for node in $(echo "$nodes"); do ssh "$node" 'sudo pkill -x "kube-(controller|scheduler|proxy)|coredns"; sudo systemctl restart kubelet'; done"#.to_owned(),
     )
 }
 

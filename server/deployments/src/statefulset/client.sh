@@ -368,6 +368,29 @@ start_waiting_pod() {
   start_pod
 }
 
+# An interrupted run leaves the volume available, and reserved for the claim.
+find_released_volume() {
+  found=$(kubectl get pv --output 'jsonpath={range .items[?(@.status.phase!="Bound")]}{.status.lastPhaseTransitionTime}|{.metadata.creationTimestamp}|{.metadata.name}|{.spec.claimRef.namespace}/{.spec.claimRef.name}|{"\n"}{end}')
+  IFS='|' read -r RELEASED_AT _ RELEASED _ <<END
+$(echo "$found" | grep -F "|$NAMESPACE/$VOLUME-$POD|" | LC_ALL=C sort -t '|' -k 1,1 -k 2,2 | tail -n 1)
+END
+  [ -n "$RELEASED" ] || fail "$POD has no released volume. Nothing was changed."
+}
+
+# Even the last released volume can be from an earlier incident, which only the user knows.
+bind_former_volume() {
+  require_right delete persistentvolumeclaims
+  check_volume require_unused_volume
+  find_released_volume
+  [ "${QUORATE_VOLUME:-}" = "$RELEASED" ] ||
+    fail "The last volume that $POD has released is $RELEASED${RELEASED_AT:+, at $RELEASED_AT}. Nothing was changed yet.
+If the pod has been a member on another volume since then, do not use this one: the cluster could lose writes.
+Otherwise confirm it, and run this command again: export QUORATE_VOLUME=$RELEASED"
+  kubectl patch pv "$RELEASED" --type merge --patch '{"spec":{"claimRef":{"uid":null}}}' >/dev/null
+  namespaced delete "pvc/$VOLUME-$POD" "pod/$POD" --ignore-not-found --timeout 3m >/dev/null
+  say "$POD starts with $RELEASED, once all lower pods are ready."
+}
+
 # The claim records the old pod, so that a second run leaves the new one alone.
 replace_pod() {
   read_pod

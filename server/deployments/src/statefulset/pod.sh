@@ -59,6 +59,13 @@ has_keyring() {
   LC_ALL=C tr -cs 'a-z/' '\n' <"$DATA_DIR/$DATABASE" 2>/dev/null | grep -qF core/keyring
 }
 
+require_unused_volume() {
+  ! has_keyring || fail "The present volume has a member's data. Nothing was changed."
+  for entry in "$DATA_DIR"/.quorate/*/former/*; do
+    [ ! -e "$entry" ] || fail "The present volume keeps former data in ${entry%/*}. Nothing was changed."
+  done
+}
+
 check_survivor() {
   require_data
   has_keyring || fail "This volume has never had the cluster's data. Recover from another source."

@@ -28,12 +28,7 @@ pub(super) fn bring_back(
             .report
             .is_some_and(|report| matches!(report.answer, Answer::Silent(_)));
         if is_silent && number(member) > lowest {
-            let task = task(
-                status,
-                "",
-                tasks::member_of(member.member),
-                MachineAction::Start,
-            );
+            let task = start_task(status, member);
             let script = start_waiting_pod(&task, &Target::of(status.registration), set);
             steps.push(NextStep::command(
                 words::start_waiting_pod(&task.member.host),
@@ -62,7 +57,12 @@ pub(super) fn restore_data(
     } else {
         NextStep::command(
             words::bind_former_volume(&pod),
-            bind_former_volume(&pod, &Target::of(status.registration), set),
+            bind_former_volume(
+                &start_task(status, member),
+                &Target::of(status.registration),
+                set,
+            )
+            .paste(),
         )
     })
 }
@@ -77,6 +77,11 @@ pub(super) fn retire(status: &ClusterStatus<'_>, node: TaskMember, advice: &str)
     let task = task(status, &job, node, MachineAction::Retire);
     let script = script(&task, &Target::of(status.registration));
     NextStep::command(words::empty_pod(advice, &task.member.host), script.paste())
+}
+
+fn start_task(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> MachineTask {
+    let node = tasks::member_of(member.member);
+    task(status, "", node, MachineAction::Start)
 }
 
 fn task(

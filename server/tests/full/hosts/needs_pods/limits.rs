@@ -138,16 +138,45 @@ fn advice_repairs_a_wrong_image_and_a_lost_volume() {
     site.assert_pods(3);
 }
 
+/// Makes a free volume look as if `pod` had released it just now.
+fn release_volume_of(lab: &Lab, pod: &str) -> String {
+    let free = lab.field(
+        "pv",
+        r#".items[?(@.status.phase=="Available")].metadata.name"#,
+    );
+    let volume = free.split(' ').next().unwrap();
+    lab.kubectl(&format!(
+        r#"patch pv {volume} --patch '{{"spec":{{"claimRef":{{"namespace":"openbao","name":"data-{pod}","uid":"deleted"}}}}}}'"#
+    ));
+    lab.kubectl(&format!(
+        "wait pv {volume} --for 'jsonpath={{.status.phase}}=Released'"
+    ));
+    volume.to_owned()
+}
+
+#[track_caller]
+fn assert_refused(lab: &Lab, command: &str, cause: &str) {
+    let ended = lab.run("ops", command);
+    assert!(
+        ended.code == Some(1) && ended.stderr.contains(cause),
+        "{ended:?}"
+    );
+}
+
 #[test]
 fn advice_restores_the_quorum_without_a_recovery() {
     let lab = Lab::start(&["pods-shamir"]);
     let mut site = Site::of(&lab, ["bao"]);
     let volume = |pod| lab.field(&format!("pvc/data-openbao-{pod}"), ".spec.volumeName");
+    let outdated = release_volume_of(&lab, "openbao-1");
     let former = volume(1);
     site.lose_volumes(&["openbao-1"]);
     site.await_command("If its volume is lost");
     lab.kubectl("delete pod openbao-2");
     let start = site.await_command("If openbao-2 is missing");
+    lab.kubectl("scale sts/openbao --replicas 2");
+    assert_refused(&lab, &start, "openbao-2 must not run");
+    lab.kubectl("scale sts/openbao --replicas 3");
     assert!(site.paste("ops", &start).contains("Created openbao-2"));
     site.await_command("If its volume is lost");
     lab.put("bao", "again", "written");
@@ -155,12 +184,13 @@ fn advice_restores_the_quorum_without_a_recovery() {
     lab.kubectl("delete pod openbao-2");
     let bind = site.await_command("a released volume of openbao-1");
     let empty = volume(1);
-    assert_ne!(
-        lab.run("ops", &bind.replace("VOLUME", &volume(0))).code,
-        Some(0)
-    );
+    let confirm = |volume: &str| format!("export QUORATE_VOLUME={volume}\n");
+    for wrong in ["", &outdated, &release_volume_of(&lab, "openbao-0")] {
+        assert_refused(&lab, &(confirm(wrong) + &bind), &confirm(&former));
+    }
     assert_eq!(volume(1), empty);
-    site.paste("ops", &bind.replace("VOLUME", &former));
+    site.paste("ops", &(confirm(&former) + &bind));
     site.assert_pods(3);
+    assert_refused(&lab, &(confirm(&empty) + &bind), "has a member's data");
     assert_eq!(volume(1), former);
 }
