@@ -63,8 +63,14 @@ async fn rolling_restart_migrates_the_seal() {
         node.start();
         if is_standby {
             let step = next_manual("await_return").await;
+            assert_ne!(cluster.get(&id, "sys/leader").await.0, 200, "not sealed");
             let (has_succeeded, output) = shell(&format!("{} {key}", text(&step["command"]))).await;
-            assert!(has_succeeded, "{step}: {output}");
+            // OpenBao responds to an unseal with its seal status, which may fail already.
+            assert!(
+                has_succeeded || output.contains("does not match loaded type"),
+                "{step}: {output}"
+            );
+            assert_eq!(cluster.get(&id, "sys/leader").await.0, 200, "{output}");
             let expected = Expected {
                 verdict: "at_risk",
                 code: "backend-error",
