@@ -37,18 +37,24 @@ pub(crate) fn script(task: &MachineTask, target: &Target<'_>, set: &StatefulSet)
 /// Creates the pod of `task` with its claim, although a lower pod is not ready. It leaves a running pod alone.
 #[must_use]
 pub fn start_waiting_pod(task: &MachineTask, target: &Target<'_>, set: &StatefulSet) -> Script {
-    Parts::new(task, target, set).map_or_else(task::unsupported, |parts| {
-        parts.calling("start_waiting_pod").build()
-    })
+    script_calling("start_waiting_pod", task, target, set)
 }
 
 /// Gives the pod of `task` its last released volume back, once the user has confirmed it in `QUORATE_VOLUME`. That
-/// deletes the present claim, so it refuses one that has any data of a member.
+/// replaces the present claim, whose volume stays. It refuses a claim that has any data of a member.
 #[must_use]
 pub fn bind_former_volume(task: &MachineTask, target: &Target<'_>, set: &StatefulSet) -> Script {
-    Parts::new(task, target, set).map_or_else(task::unsupported, |parts| {
-        parts.calling("bind_former_volume").build()
-    })
+    script_calling("bind_former_volume", task, target, set)
+}
+
+fn script_calling(
+    function: &'static str,
+    task: &MachineTask,
+    target: &Target<'_>,
+    set: &StatefulSet,
+) -> Script {
+    Parts::new(task, target, set)
+        .map_or_else(task::unsupported, |parts| parts.calling(function).build())
 }
 
 /// The text for `sh -c` that calls one function of the client.
@@ -170,7 +176,8 @@ impl Parts {
         client.set("POD", Reported::name(&set.pod(number)));
         client.set("NUMBER", number.to_string());
         client.set("CONTAINER", layout.map_or("", |layout| &layout.container));
-        client.set("VOLUME", volume_name(target));
+        // Without an inspection, the claim template has the name that the charts give it.
+        client.set("VOLUME", layout.map_or("data", |layout| &layout.volume));
         client.set("ATTEMPT", task.attempt.to_string());
         client.set("REMEDY", remedy);
         if !target.is_inspected {
@@ -217,12 +224,6 @@ fn installation<'a>(target: &Target<'a>) -> Option<&'a Installation> {
         .installations
         .iter()
         .max_by_key(|found| found.saved_at)
-}
-
-/// The name of the claim template. Without an inspection, it is that of the charts.
-fn volume_name<'a>(target: &Target<'a>) -> &'a str {
-    let layout = installation(target).and_then(|found| found.pod.as_ref());
-    layout.map_or("data", |layout| &layout.volume)
 }
 
 /// Separated by spaces.

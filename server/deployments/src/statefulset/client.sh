@@ -362,23 +362,51 @@ start_pod() {
 }
 
 # Outside of a plan, nothing may scale: a recovery keeps former voters off that way.
-start_waiting_pod() {
+require_replica() {
   [ "$REPLICAS" -gt "$NUMBER" ] || fail "$STATEFULSET is scaled to $REPLICAS, so $POD must not run. Nothing was changed."
+}
+
+start_waiting_pod() {
+  require_replica
   require_claim
   start_pod
 }
 
-# An interrupted run leaves the volume available, and reserved for the claim.
+# A run that did not finish leaves its volume available, and reserved for the claim.
 find_released_volume() {
-  found=$(kubectl get pv --output 'jsonpath={range .items[?(@.status.phase!="Bound")]}{.status.lastPhaseTransitionTime}|{.metadata.creationTimestamp}|{.metadata.name}|{.spec.claimRef.namespace}/{.spec.claimRef.name}|{"\n"}{end}')
-  IFS='|' read -r RELEASED_AT _ RELEASED _ <<END
-$(echo "$found" | grep -F "|$NAMESPACE/$VOLUME-$POD|" | LC_ALL=C sort -t '|' -k 1,1 -k 2,2 | tail -n 1)
+  found=$(kubectl get pv --output 'jsonpath={range .items[?(@.status.phase!="Bound")]}{.status.lastPhaseTransitionTime}|{.metadata.creationTimestamp}|{.metadata.name}|{.spec.persistentVolumeReclaimPolicy}|{.spec.claimRef.namespace}/{.spec.claimRef.name}|{.status.phase}{"\n"}{end}')
+  found=$(echo "$found" | grep -F "|$NAMESPACE/$VOLUME-$POD|Available" || echo "$found" | grep -F "|$NAMESPACE/$VOLUME-$POD|") ||
+    fail "$POD has no released volume. Nothing was changed."
+  IFS='|' read -r RELEASED_AT _ RELEASED policy _ <<END
+$(echo "$found" | LC_ALL=C sort -t '|' -k 1,1 -k 2,2 | tail -n 1)
 END
-  [ -n "$RELEASED" ] || fail "$POD has no released volume. Nothing was changed."
+  [ "$policy" = Retain ] || fail "Kubernetes erases $RELEASED, the last volume of $POD: its reclaim policy is $policy. Nothing was changed."
+}
+
+print_bound_volume() {
+  namespaced get pvc "$VOLUME-$POD" --ignore-not-found --output 'jsonpath={.spec.volumeName}'
+}
+
+# A damaged database looks like none, so the volume must outlive its claim.
+retain_present_volume() {
+  present=$(print_bound_volume)
+  [ -n "$present" ] || return 0
+  kubectl patch pv "$present" --type merge --patch '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}' >/dev/null
+  say "The volume $present stays. Delete it when you no longer need it."
+}
+
+# The StatefulSet does the same, but only when all lower pods are ready.
+create_claim() {
+  labels=$(of_set '{.spec.selector.matchLabels}')
+  cause=$(of_set "{.spec.volumeClaimTemplates[?(@.metadata.name==\"$VOLUME\")]}" |
+    namespaced patch --local --filename - --output json --type merge --patch "{\"metadata\":{\"name\":\"$VOLUME-$POD\",\"labels\":${labels:-null}}}" |
+    namespaced create --validate=false --filename - 2>&1) || namespaced get pvc "$VOLUME-$POD" >/dev/null 2>&1 || fail "$cause"
 }
 
 # Even the last released volume can be from an earlier incident, which only the user knows.
 bind_former_volume() {
+  require_replica
+  require_right create persistentvolumeclaims
   require_right delete persistentvolumeclaims
   check_volume require_unused_volume
   find_released_volume
@@ -386,9 +414,15 @@ bind_former_volume() {
     fail "The last volume that $POD has released is $RELEASED${RELEASED_AT:+, at $RELEASED_AT}. Nothing was changed yet.
 If the pod has been a member on another volume since then, do not use this one: the cluster could lose writes.
 Otherwise confirm it, and run this command again: export QUORATE_VOLUME=$RELEASED"
+  retain_present_volume
   kubectl patch pv "$RELEASED" --type merge --patch '{"spec":{"claimRef":{"uid":null}}}' >/dev/null
   namespaced delete "pvc/$VOLUME-$POD" "pod/$POD" --ignore-not-found --timeout 3m >/dev/null
-  say "$POD starts with $RELEASED, once all lower pods are ready."
+  create_claim
+  await_condition "the claim $VOLUME-$POD gets no volume" has_claim 120
+  [ "$(print_bound_volume)" = "$RELEASED" ] ||
+    fail "The new claim has got another volume. Give $RELEASED the size and the modes of the claim template, and run this command again."
+  say "The claim $VOLUME-$POD has $RELEASED again."
+  start_pod
 }
 
 # The claim records the old pod, so that a second run leaves the new one alone.

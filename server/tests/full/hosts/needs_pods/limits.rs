@@ -189,8 +189,35 @@ fn advice_restores_the_quorum_without_a_recovery() {
         assert_refused(&lab, &(confirm(wrong) + &bind), &confirm(&former));
     }
     assert_eq!(volume(1), empty);
-    site.paste("ops", &(confirm(&former) + &bind));
+    let confirmed = confirm(&former) + &bind;
+    let patch = |volume: &str, spec: &str| {
+        lab.kubectl(&format!(r#"patch pv {volume} --patch '{{"spec":{spec}}}'"#))
+    };
+    let erased = release_volume_of(&lab, "openbao-1");
+    for volume in [&erased, &empty] {
+        patch(volume, r#"{"persistentVolumeReclaimPolicy":"Delete"}"#);
+    }
+    assert_refused(&lab, &confirmed, "its reclaim policy is Delete");
+    lab.kubectl(&format!("delete pv {erased}"));
+
+    patch(&former, r#"{"capacity":{"storage":"1Mi"}}"#);
+    assert_refused(&lab, &confirmed, "has got another volume");
+    assert_eq!(
+        lab.field(
+            &format!("pv/{empty}"),
+            ".spec.persistentVolumeReclaimPolicy"
+        ),
+        "Retain"
+    );
+    patch(&former, r#"{"capacity":{"storage":"20Gi"}}"#);
+    site.paste("ops", &confirmed);
     site.assert_pods(3);
     assert_refused(&lab, &(confirm(&empty) + &bind), "has a member's data");
     assert_eq!(volume(1), former);
+
+    // The empty first pod is never ready, so Kubernetes creates neither the second one nor its claim.
+    site.lose_volumes(&["openbao-0", "openbao-1"]);
+    assert!(site.paste("ops", &confirmed).contains("Created openbao-1"));
+    site.await_command("If its volume is lost");
+    lab.put("bao", "finally", "written");
 }
