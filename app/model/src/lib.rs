@@ -32,6 +32,7 @@ mod plan;
 mod policy;
 mod problem;
 mod quorum;
+mod readiness;
 mod recovery;
 mod registration;
 mod release;
@@ -47,6 +48,6 @@ pub use self::{
     access::*, action::*, activity::*, actor::*, approval::*, backend::*, capability::Capability,
     change::*, check::*, cluster::*, control_chars::*, deployment::*, event::*, goal::*, group::*,
     host::*, issue::*, lineage::*, maintenance::*, member::*, next_step::*, observation::*,
-    plan::*, policy::*, problem::*, quorum::*, recovery::*, registration::*, release::*, secret::*,
-    snapshot::*, timestamp::*, traffic::*, view::*, zone::*,
+    plan::*, policy::*, problem::*, quorum::*, readiness::*, recovery::*, registration::*,
+    release::*, secret::*, snapshot::*, timestamp::*, traffic::*, view::*, zone::*,
 };
