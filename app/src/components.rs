@@ -5,6 +5,7 @@ use quorate_model::{Action, ClusterView, Goal, MemberId};
 use serde::{Deserialize, Serialize};
 
 pub mod ask_first;
+pub mod banner;
 pub mod change_button;
 pub mod change_dialog;
 pub mod chip;

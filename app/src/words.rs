@@ -47,6 +47,7 @@ pub const ISSUES: &str = "Issues";
 pub const CHANGES: &str = "Changes";
 pub const GUIDE: &str = "Recovery guide";
 pub const SHOW_SCRIPT: &str = "Show the script";
+pub const DETAILS: &str = "Details";
 pub const OPEN_GUIDE: &str = "Open the recovery guide";
 pub const BACK: &str = "Back";
 pub const BACK_TO_ISSUES: &str = "Back to the issues";
