@@ -33,10 +33,11 @@ export class Etcd {
   /**
    * @param options more arguments for every member
    * @param prefix the name of each member before its number
+   * @param hostOf the loopback address of the member with this number; the spare one has 4
    */
-  static async start(folder: string, options: string[] = [], prefix = "n"): Promise<Etcd> {
+  static async start(folder: string, options: string[] = [], prefix = "n", hostOf = (_number: number) => "127.0.0.1"): Promise<Etcd> {
     mkdirSync(folder, { recursive: true });
-    const [spare, ...addresses] = await Promise.all(Array.from({ length: 4 }, reserveAddresses));
+    const [spare, ...addresses] = await Promise.all([4, 1, 2, 3].map((number) => reserveAddresses(hostOf(number))));
     const etcd = new Etcd(folder, new Map(addresses.map((address, at) => [`${prefix}${at + 1}`, address])), spare!, prefix);
     try {
       const all = [...etcd.addresses].map(([name, { peer }]) => `${name}=${peer}`).join(",");
@@ -200,7 +201,7 @@ function hex(id: string): string {
 }
 
 /** Two adjacent ports, as usual for etcd. */
-async function reserveAddresses(): Promise<NodeAddresses> {
+async function reserveAddresses(host: string): Promise<NodeAddresses> {
   const port = await reservePorts(2);
-  return { client: `http://127.0.0.1:${port}`, peer: `http://127.0.0.1:${port + 1}` };
+  return { client: `http://${host}:${port}`, peer: `http://${host}:${port + 1}` };
 }
