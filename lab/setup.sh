@@ -87,7 +87,7 @@ export ETCDCTL_CACERT=$CA ETCDCTL_CERT=~/tls.crt ETCDCTL_KEY=~/tls.key VAULT_CAC
 END
 }
 
-# DEPLOYMENT ROW, as docs/connect.md and docs/backends/ say.
+# DEPLOYMENT ROW, as docs/guides/connect.md and docs/backends/ say.
 connect() {
     select_row "$2"
     case $row in

@@ -101,7 +101,7 @@ fill_store() (
         add_bao_image vault vault
     fi
     store images import "$TARGET/lab/quorate.oci.tar"
-    # What the Dockerfile for restore tests in docs/kubernetes.md builds.
+    # What the Dockerfile for restore tests in docs/reference/helm-chart.md builds.
     install -D "$TARGET/tools/bao" root/usr/bin/bao
     layer=$(tar -xOf "$TARGET/lab/quorate.oci.tar" manifest.json | grep -oP '"Layers":\["\K[^"]*')
     tar -xOf "$TARGET/lab/quorate.oci.tar" "$layer" | tar -xC root

@@ -12,6 +12,7 @@ pub mod guards;
 pub(crate) mod health;
 pub mod listening;
 pub(crate) mod live;
+pub mod metric_table;
 mod pages;
 mod recovery_guide;
 mod redirects;

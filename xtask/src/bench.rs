@@ -265,7 +265,8 @@ mod tests {
 
     #[test]
     fn docs_have_the_command_of_every_measurement() {
-        let docs = fs::read_to_string(repository().join("docs/benchmarks.md")).unwrap();
+        let docs =
+            fs::read_to_string(repository().join("docs/explanations/benchmarks.md")).unwrap();
         for (name, _) in all() {
             assert!(
                 docs.contains(&format!("`cargo xtask bench {name}`")),

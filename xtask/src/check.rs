@@ -6,7 +6,7 @@ use anyhow::bail;
 
 use crate::{
     bundle::BuildProfile,
-    site, step,
+    docs, site, step,
     test::summary::Summary,
     toolchain::{self, BROWSER},
     tools,
@@ -21,6 +21,7 @@ pub fn run(workspace: &Workspace) -> ExitCode {
     let mut summary = Summary::default();
     summary.check("format", format(workspace));
     summary.check("lints for shell scripts", shell_lints(workspace));
+    summary.check("documentation site", docs::build(workspace).map(drop));
     summary.check("lints for the server", server_lints(workspace));
     summary.check("lints for the browser", browser_lints(workspace));
     summary.finish()

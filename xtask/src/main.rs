@@ -9,6 +9,7 @@ mod check;
 mod compile;
 mod demo;
 mod dev;
+mod docs;
 mod fuzz;
 mod golang;
 mod install;
@@ -58,6 +59,8 @@ usage: cargo xtask COMMAND
                   (--test: also install, upgrade and purge them in a fresh Debian)
   bench [NAME…]   build, then measure what Quorate costs and how fast it is, next to what people use
                   without it, and print a table (--help lists the measurements)
+  docs            build the documentation as a searchable site in target/docs
+                  (--serve: also serve it on this machine, and rebuild it after each change)
   pictures        build, then take the pictures in docs/pictures
 
 Missing tools are installed in target/tools.";
@@ -94,6 +97,8 @@ fn run(command: &str, rest: &[String]) -> anyhow::Result<ExitCode> {
             package::check_contents(&workspace, &packages)?;
             package::test_installation(&workspace, &packages).map(|()| ExitCode::SUCCESS)
         }
+        ("docs", []) => docs::build(&workspace).map(done),
+        ("docs", ["--serve"]) => docs::serve(&workspace).map(|()| ExitCode::SUCCESS),
         ("lab", arguments) => lab::run(&workspace, arguments),
         ("bench", arguments) => bench::run(&workspace, arguments),
         ("pictures", _) => pictures::run(&workspace, rest).map(|()| ExitCode::SUCCESS),

@@ -21,6 +21,13 @@ pub const SHELLCHECK: Source = Source::Conda {
     sha256: "09335c4ce927c3c47ffbe4f13c18b21cc0bf7b661dba8f7caba699f9e9f26bf3",
 };
 
+/// `cargo xtask docs` installs it itself.
+pub const MDBOOK: Source = Source::Conda {
+    package: "mdbook",
+    version: "0.5.2",
+    sha256: "2657d098213214b835a905e8fadb4e07420e74743462e3fa8951c5b7cc6e1947",
+};
+
 const QUICK: [Tool; 1] = [(
     "cargo-nextest",
     Source::Conda {

@@ -15,6 +15,7 @@ pub enum Verdict {
     /// There is an issue, or the tolerance is reduced.
     AtRisk,
     /// At least one voter responds, but fewer than a majority take part.
+    /// Fewer than a majority of the voters replicate.
     NoQuorum,
     /// No voter answers.
     Unknown,
@@ -50,98 +51,184 @@ impl Severity {
 )]
 #[serde(rename_all = "kebab-case")]
 #[strum(serialize_all = "kebab-case")]
-#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+// The comment of each code is its line in `docs/reference/issues.md`.
+#[cfg_attr(
+    feature = "openapi",
+    derive(utoipa::ToSchema, strum::EnumMessage, strum::VariantArray)
+)]
 pub enum IssueCode {
+    /// Several leaders take writes, former voters have taken over, or a member leads another cluster.
     ClusterSplit,
+    /// A voter that a recovery has dropped runs, and may have its old data.
     FormerVoterRunning,
     NoQuorum,
+    /// No voter responds to Quorate.
     NobodyAnswers,
+    /// The members have no leader.
     NoLeader,
+    /// The members name different leaders.
     LeaderDisputed,
+    /// The quorum holds, but no leader is confirmed.
     LeaderUnknown,
+    /// Quorate cannot reach most voters, but the cluster still serves.
     MajorityUnreachable,
+    /// A member does not respond.
     MemberUnreachable,
+    /// An OpenBao or Vault node is sealed.
     MemberSealed,
+    /// A member has not started its Raft, or has no data.
     MemberNotStarted,
+    /// A member was added, but cannot join.
     MemberCannotJoin,
+    /// A member has returned, and the leader has not replicated to it since.
     MemberStarting,
+    /// Quorate cannot use the response from a member's address.
     MemberMisread,
+    /// A member rejects Quorate's credential.
     MemberDenied,
+    /// A member reports a fault of its own.
     MemberFault,
+    /// A member lags by `lag_warn` entries or more.
     MemberLagging,
+    /// A member responds, but the leader does not replicate to it.
     MemberNotReplicating,
+    /// Quorate cannot poll a member, so its state is unknown.
     MemberUnconfirmed,
+    /// A member works, but would not start again.
     CannotRestart,
+    /// Some nodes run OpenBao, and others Vault.
     ProductsDiffer,
+    /// An etcd member replicates, but no other member reaches its peer URL.
     RaftAddressUnreachable,
+    /// Two etcd members replicate, but one cannot reach the other.
     LinkDown,
+    /// The cluster tolerates no failure.
     ToleranceNone,
+    /// An even number of voters tolerates no more failures than one voter less.
     EvenVoters,
+    /// The cluster is between two memberships.
     JointConfiguration,
+    /// A promotion or demotion was accepted, but has not happened yet.
     RoleChangePending,
+    /// A removed member still runs.
     RemovedStillRunning,
+    /// A change of role has removed an OpenZiti controller, and has not added it again.
     LeftOutside,
+    /// A member has another membership than the leader.
     ViewsDiffer,
+    /// The backend reports itself as unhealthy.
     BackendUnhealthy,
+    /// The backend has an alarm, such as `NOSPACE` or `CORRUPT` of etcd.
     BackendAlarm,
+    /// A member reports an error or a state that Quorate does not know.
     BackendError,
+    /// The installation does not offer some evidence, such as etcd without HTTP.
     EvidenceMissing,
+    /// Quorate connects without TLS.
     PlainHttp,
+    /// Anybody who reaches the members can change the cluster.
     NoAuthentication,
+    /// Quorate's credential lacks a permission.
     MissingPermission,
+    /// Quorate's token ends soon.
     CredentialExpires,
+    /// A certificate ends within `certificate_warn`, or has ended.
     CertificateExpires,
+    /// An etcd store has reached `store_warn_percent` of its quota.
     StoreNearlyFull,
+    /// A clock differs by more than `clock_warn`.
     ClockSkew,
+    /// Writes to the disk of an etcd member take over 128 ms.
     DiskSlow,
+    /// Members have different data at the same index.
     DataDiffers,
+    /// Members have run different versions for `versions_warn`.
     VersionsDiffer,
+    /// The leader has changed `leader_changes_warn` times in five minutes.
     LeadershipUnstable,
+    /// etcd is prepared to go back one minor version.
     DowngradeEnabled,
+    /// Autopilot is going to remove a silent member.
     RemovalScheduled,
+    /// Autopilot has removed a member.
     RemovedAutomatically,
+    /// A Raft address works only on the member's own machine.
     LocalRaftAddress,
+    /// Quorate's credential has expired, is used up or was revoked.
     CredentialEnded,
+    /// A file with a credential or a certificate is missing or invalid.
     CredentialUnreadable,
     /// Quorate gets no new token from the auth method of the cluster.
     LoginFailed,
+    /// A member runs but serves no requests, for example because it cannot write its audit log.
     MemberNotServing,
+    /// A member responds with the status 429, so Quorate polls it less often.
     RateLimited,
+    /// A cluster with another ID responds, and no member of the known one does.
     ClusterReplaced,
+    /// The leader has a lower term, index or revision than the cluster had before.
     DataWentBack,
+    /// The polled addresses belong to different clusters.
     TwoClusters,
+    /// Two entries that allow changes lead to the same cluster.
     RegisteredTwice,
+    /// DNS or Consul does not provide the seeds.
     SourceFailed,
+    /// No member reports the membership, so Quorate shows the last known one.
     MembershipRemembered,
+    /// A member is in maintenance. Always muted.
     InMaintenance,
+    /// A maintenance takes longer than announced.
     MaintenanceOverdue,
+    /// A plan is paused, for example because the result of a change is unknown.
     PlanPaused,
-    /// Only in notifications.
+    /// A change or a plan waits for approval. Only in notifications.
     ApprovalNeeded,
+    /// An open maintenance or plan was unreadable at the start.
     WorkUnreadable,
+    /// A policy has started a plan.
     PolicyActs,
+    /// A policy waits for a person, or cannot reach its shape.
     PolicyWaits,
+    /// A key of a policy cannot work with this cluster.
     PolicyConflict,
+    /// No snapshot has reached all storages of a schedule for `alert_after`.
     SnapshotLate,
+    /// A schedule has failed twice in a row, or the newest snapshot could not be stored.
     SnapshotFails,
+    /// The newest snapshot has less than half of the usual size.
     SnapshotSmall,
     /// Snapshots have disappeared from a storage, or were damaged there.
     SnapshotLost,
+    /// The newest restore test has failed.
     RestoreTestFailed,
+    /// No restore test has passed for `restore_test_within`.
     RestoreTestOverdue,
+    /// The audit log cannot be written or was changed, so Quorate refuses all changes.
     AuditRefuses,
+    /// A copy of the audit log lags.
     AuditCopyBehind,
+    /// A copy of the audit log cannot be written.
     AuditCopyFails,
+    /// A scheduled report cannot be created or delivered.
     AuditReportFails,
+    /// A scheduled backup of Quorate has failed.
     BackupFails,
+    /// Quorate doubts its clock, and deletes nothing.
     ClockUnconfirmed,
+    /// The disk with Quorate's data is full.
     DiskFull,
+    /// Quorate's database is damaged, or has an unreadable row.
     DataDamaged,
+    /// A file in the data directory was deleted or replaced while Quorate runs.
     DataFileReplaced,
     /// PostgreSQL cannot be used.
     DatabaseDown,
+    /// A receiver does not accept notifications.
     NotificationFails,
+    /// A reload has failed, and the previous configuration stays in use.
     ConfigurationRejected,
+    /// A changed key applies only after a restart of Quorate.
     RestartNeeded,
     /// How a client reads a value that only a newer server has.
     #[serde(other)]

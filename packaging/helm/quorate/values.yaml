@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains the setups. No value is a secret: the chart only refers to Secrets that you create.
+# docs/reference/helm-chart.md explains the setups. No value is a secret: the chart only refers to Secrets that you create.
 
 image:
   # The repository to which you have pushed Quorate's image. The default works only on nodes that have loaded it.

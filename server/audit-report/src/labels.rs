@@ -86,6 +86,14 @@ fn capitalized(text: &str) -> String {
     first.chain(characters.as_str().chars()).collect()
 }
 
+impl Language {
+    /// What a report calls this action.
+    #[must_use]
+    pub fn action_label(self, action: AuditAction) -> String {
+        Words(self).action(action.into())
+    }
+}
+
 /// The English and the Chinese label. Without them, the recorded name is readable.
 const fn labels(action: AuditAction) -> Option<(&'static str, &'static str)> {
     Some(match action {

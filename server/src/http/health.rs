@@ -175,6 +175,7 @@ pub fn recorder() -> PrometheusHandle {
         if metrics::set_global_recorder(recorder).is_err() {
             tracing::warn!("another metrics recorder is installed; /metrics stays empty");
         }
+        super::metric_table::describe_all();
         handle
     };
     HANDLE.get_or_init(start).clone()

@@ -1,6 +1,8 @@
 //! Commands, configurations and links in README.md and docs/ are valid.
 
+mod book;
 mod claims;
+mod reference;
 
 use std::{
     collections::BTreeSet,
@@ -132,7 +134,7 @@ fn every_documented_configuration_is_valid() {
         shown.extend(blocks.map(|(_, text)| (document.name.clone(), text)));
     }
     let mut recipes = Vec::new();
-    files(&repository().join("docs"), &[".toml"], &mut recipes);
+    files(&repository().join("docs/proxies"), &[".toml"], &mut recipes);
     for path in recipes {
         shown.push((
             path.display().to_string(),
@@ -217,22 +219,6 @@ fn every_documented_link_has_a_target() {
         }
     }
     assert!(links > 20, "{links} links");
-}
-
-#[test]
-fn index_lists_every_page() {
-    let index = documents()
-        .into_iter()
-        .find(|document| document.name == "docs/README.md")
-        .unwrap();
-    let mut pages = Vec::new();
-    files(&index.dir, &[".md"], &mut pages);
-    assert!(pages.len() > 15, "{pages:?}");
-    for page in pages {
-        let path = page.strip_prefix(&index.dir).unwrap().display().to_string();
-        let link = format!("]({path})");
-        assert!(path == "README.md" || index.text.contains(&link), "{path}");
-    }
 }
 
 /// The anchor of a heading.

@@ -1,5 +1,5 @@
 //! What polling costs clusters of every backend: requests, and lines in the logs of OpenBao. The limits are
-//! those of the table in docs/operations.md.
+//! those of the table in docs/reference/server.md.
 
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
@@ -13,7 +13,7 @@ use quorate_test_base::wait;
 use quorate_test_console::console::{Events, Running};
 use quorate_test_support::{etcd, openbao, openziti, raftadmin::Nodes};
 
-const DOCUMENTATION: &str = include_str!("../../../docs/operations.md");
+const DOCUMENTATION: &str = include_str!("../../../docs/reference/server.md");
 const MINUTE: Duration = Duration::from_secs(60);
 const AUDIT: &str =
     "audit \"file\" \"all\" {\n  options {\n    file_path = \"audit.log\"\n  }\n}\n";

@@ -44,7 +44,7 @@ pub fn print(workspace: &Workspace) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A Markdown table like that in docs/detection.md, with one column for each round.
+/// A Markdown table like that in docs/explanations/detection.md, with one column for each round.
 fn table(reports: &[Value]) -> String {
     let row = |name: &str, cell: &dyn Fn(&Value) -> String| {
         let cells: Vec<String> = reports.iter().map(cell).collect();

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs};
 
 use super::{functions_and_code, repository};
 
-const PAGE: &str = "docs/threats.md";
+const PAGE: &str = "docs/explanations/threats.md";
 
 struct Claim {
     text: &'static str,

@@ -1,4 +1,4 @@
-//! The commands for programs in docs/sign-in.md, run as they are printed there.
+//! The commands for programs in docs/explanations/access.md, run as they are printed there.
 
 use std::process::Command;
 
@@ -10,7 +10,10 @@ const BEGIN: &str =
 #[tokio::test(flavor = "multi_thread")]
 async fn documented_commands_reach_the_api() {
     let setup = BreakGlassSetup::start().await;
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/sign-in.md");
+    let path = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../docs/explanations/access.md"
+    );
     let docs = std::fs::read_to_string(path).unwrap();
     let (_, commands) = docs.split_once(BEGIN).unwrap();
     let (commands, _) = commands.split_once("```").unwrap();

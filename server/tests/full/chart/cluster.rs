@@ -1,4 +1,4 @@
-//! A control plane, and the shell of a user who follows docs/kubernetes.md.
+//! A control plane, and the shell of a user who follows docs/reference/helm-chart.md.
 
 use std::{
     fs,
@@ -13,7 +13,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 pub const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
-const PAGE: &str = include_str!("../../../../docs/kubernetes.md");
+const PAGE: &str = include_str!("../../../../docs/reference/helm-chart.md");
 /// `kubectl -n NAMESPACE exec POD -- quorate …` and the hook of an upgrade need a kubelet.
 const EXEC: &str = r#"kubectl() {
     if [ "$3" = exec ]; then quorate "${@:7}" --config "pods/$4/etc/quorate/quorate.toml"; else command kubectl "$@"; fi

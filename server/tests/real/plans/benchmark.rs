@@ -42,7 +42,7 @@ async fn measure(machines: impl Machines, health: &str) -> String {
 #[ignore = "soak"]
 async fn soak_rolling_restart_next_to_a_script() {
     let etcd = measure(Etcd::new(Version::V3_6).await, "/health").await;
-    // Without it, a person must confirm a restart between two polls: see docs/patch-and-reboot.md.
+    // Without it, a person must confirm a restart between two polls: see docs/explanations/maintenance.md.
     let options = "telemetry {\n  prometheus_retention_time = \"1m\"\n}\n".to_owned();
     let shape = Shape {
         options,

@@ -19,7 +19,7 @@ use super::{
 };
 
 const LONGEST_GAP: Duration = Duration::from_secs(3);
-/// As in docs/notifications.md.
+/// As in docs/reference/notifications.md.
 pub const NOTIFICATION_DELAY: Duration = Duration::from_secs(5);
 pub const STEP_SECONDS: u64 = 120;
 /// The zone of the first machine. The others have none in common with it.

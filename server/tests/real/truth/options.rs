@@ -25,7 +25,7 @@ pub enum Faults {
 }
 
 pub struct Options {
-    /// As in docs/detection.md.
+    /// As in docs/explanations/detection.md.
     pub setting: String,
     pub faults: Faults,
     pub length: Duration,

@@ -94,7 +94,7 @@ pub enum Effect {
 /// Time limits of a backend.
 #[derive(Clone, Copy, Debug)]
 pub struct Times {
-    /// From a fault until Quorate must report it, as documented in docs/detection.md.
+    /// From a fault until Quorate must report it, as documented in docs/explanations/detection.md.
     pub detection: Duration,
     /// From the end of a fault until every member participates again.
     pub recovery: Duration,

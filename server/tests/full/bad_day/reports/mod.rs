@@ -15,7 +15,7 @@ use quorate_test_base::{process, tools, wait};
 use quorate_test_console::console::watching::Console;
 use serde_json::{Value, json};
 
-/// Longer than every detection time in docs/detection.md while somebody views the cluster.
+/// Longer than every detection time in docs/explanations/detection.md while somebody views the cluster.
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The issue that explains a fault. In each value, `|` separates alternatives.

@@ -61,7 +61,7 @@ impl Site<'_, 1> {
     #[track_caller]
     pub fn run_documented(&self, reason: &str) -> String {
         let end = format!(r#" --run --reason "{reason}""#);
-        let mut lines = include_str!("../../../../../docs/deployments.md").lines();
+        let mut lines = include_str!("../../../../../docs/reference/deployments.md").lines();
         let job = lines.find_map(|line| line.strip_prefix("quorate ctl ")?.strip_suffix(&end));
         let mut words: Vec<_> = job.expect(reason).split(' ').collect();
         words[1] = self.clusters[0];
