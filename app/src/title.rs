@@ -1,6 +1,6 @@
 //! A page's title by its path, the same in the server's `<title>` and after client-side navigation.
 
-use crate::words;
+use crate::{live::PageState, words};
 
 /// `path` is without the base.
 #[must_use]
@@ -34,6 +34,15 @@ pub fn name_of_path(path: &str) -> Option<String> {
         _ => return None,
     };
     Some(title)
+}
+
+/// The title of the plan or the change whose ID ends `path`, once the document has it.
+#[must_use]
+pub fn of_work(path: &str, state: &PageState) -> Option<String> {
+    let id = path.rsplit('/').next()?;
+    let plans = state.plans.iter().map(|shown| &shown["plan"]);
+    let work = plans.chain(&state.changes).find(|work| work["id"] == id)?;
+    work["title"].as_str().map(str::to_owned)
 }
 
 /// The target of a path below `clusters/`: a cluster (also for the list of its groups), or

@@ -26,6 +26,7 @@ test("the banner guides the replacement of a dead etcd member", { tag: "@full" }
 
   await test.step("remove the dead member", async () => {
     await expect(banner).toContainText("If n2 does not come back", LONG);
+    await cluster.openDetails();
     await checkAccessibility(page, "etcd-repair-dead");
     await followBanner("Remove", () => cluster.dialog.getByLabel("To confirm, type n2").fill("n2"));
   });
@@ -42,7 +43,9 @@ test("the banner guides the replacement of a dead etcd member", { tag: "@full" }
 
   await test.step("run the start command", async () => {
     const command = banner.getByText(/^etcd --name /);
-    await expect(command).toBeVisible(LONG);
+    await expect(command).toBeAttached(LONG);
+    await banner.getByText("What to do").click();
+    await expect(command).toBeVisible();
     await checkAccessibility(page, "etcd-repair-added");
     etcd.startNewMember(await command.innerText());
   });

@@ -33,7 +33,7 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
     demo.freeze(first);
     await expect(cluster.row(first)).toContainText("Unreachable", LONG);
     await expect(page.locator(".banner:not(.maintenance)")).toHaveCount(0);
-    await expect(cluster.row(first).getByRole("button", { name: "Remove" })).toHaveCount(0);
+    await expect(cluster.row(first).getByRole("button", { name: /^(Remove|Replace)/ })).toHaveCount(0);
     await checkAccessibility(page, "maintenance-active");
   });
 
@@ -58,6 +58,8 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
     const still = await signedIn(demo, { javaScriptEnabled: false });
     await still.goto(`${demo.address}/clusters/demo`);
     await still.getByRole("button", { name: "End maintenance" }).click();
+    await expect(still.locator(".banner-text")).toContainText("is ending");
+    await new ClusterPage(still).openDetails();
     const force = still.getByRole("button", { name: "Force end", exact: true });
     await expect(still.getByText("Force end…")).toBeVisible();
     await expect(force).toBeHidden();

@@ -41,18 +41,22 @@ replace_after = "5s"`);
     await expect(policy.getByRole("button", { name: "Pause" })).toBeVisible();
   });
 
+  const review = page.locator(".banner").getByRole("link", { name: "Review plan" });
   // n1 is the seed.
   const dead = (await etcd.leader()) === "n2" ? "n3" : "n2";
   await test.step("it proposes a plan, and changes nothing", async () => {
     await etcd.kill(dead);
-    await expect(policy.getByRole("link", { name: "Review plan" })).toBeVisible(LONG);
+    await expect(review).toBeVisible(LONG);
+    await expect(page.locator(".banner-text")).toContainText(`${dead} is unreachable.`);
+    await expect(policy).toBeHidden();
+    await cluster.openDetails();
     await expect(policy).toContainText(dead);
     await checkAccessibility(page, "policy-proposed");
     expect(await etcd.members()).toContainEqual(expect.objectContaining({ name: "n4", learner: true }));
   });
 
   await test.step("a person starts the plan", async () => {
-    await policy.getByRole("link", { name: "Review plan" }).click();
+    await review.click();
     const plan = await PlanPage.opened(page);
     await expect(plan.sentence).toContainText("Waiting for review");
     await expect(page.getByRole("button", { name: "Dismiss" })).toBeVisible();

@@ -37,7 +37,11 @@ const test = base.extend<{ etcdMachines: Machines; baoMachines: Machines }>({
 test.describe.configure({ timeout: 300_000 });
 
 async function recoverFromBanner(page: Page) {
-  await page.locator(".banner").getByRole("link", { name: "Recover…" }).click(LONG);
+  // Starting the members comes first. The banner changes its subject while the outage becomes certain.
+  await expect(async () => {
+    await new ClusterPage(page).openDetails();
+    await page.locator(".banner").getByRole("link", { name: "Recover…" }).click({ timeout: 2_000, noWaitAfter: true });
+  }).toPass(LONG);
   await expect(page.getByRole("heading", { level: 1 })).toContainText("Recovery of", LONG);
 }
 

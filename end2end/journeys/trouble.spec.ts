@@ -79,6 +79,7 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     await expect(banner).toContainText("In maintenance: n2.", LONG);
     await clusters["in-maintenance"].kill("n2");
     await expect(cluster.row("n2")).toContainText("Unreachable", LONG);
+    await expect(cluster.summary).not.toContainText("maintenance");
     await expectTone("tone-plain", banner);
     await expect(page.locator(":is(.issues, .cluster-main) .tone-bad")).toHaveCount(0);
     await expectTableOnFirstScreen();
@@ -96,7 +97,8 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     await expect(banner).toContainText("Replace n2");
     await expect(page.getByRole("region", { name: "Issues" })).not.toContainText("Add a member");
     await expect(cluster.button("Add learner")).toHaveAccessibleDescription(/is running/);
-    await expect(page.getByText("Wait for it, or pause it").filter({ visible: true })).toHaveCount(1);
+    await expect(page.locator(".head-why")).toContainText("is running");
+    await expect(page.locator("main .button-primary")).toHaveText("Open plan");
     await expect(cluster.row(new URL(etcd.spare.peer).host)).toContainText("Not started", LONG);
     await expectTableOnFirstScreen();
     await checkPages("in-plan", "tone-warn", /0 failures/, "Replace n2");
@@ -107,6 +109,11 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     for (const name of ["n2", "n3"]) await clusters["no-quorum"].kill(name);
     await expect(cluster.summary).toContainText("No quorum", LONG);
     await expectTone("tone-bad", banner);
+    await expect(page.locator("main .button-primary")).toHaveText("How to start the members", LONG);
+    await expect(banner.getByRole("link", { name: "Recover…" })).toBeHidden();
+    await cluster.openDetails();
+    await expect(banner.getByText("Start n2 or n3.")).toBeVisible();
+    await expect(banner.getByRole("link", { name: "Recover…" })).toBeVisible();
     // The survivor does not look like the dead members.
     await expect(cluster.row("n1")).toContainText("Running, no leader", LONG);
     await expect(cluster.row("n1").locator(".tone-bad")).toHaveCount(0);

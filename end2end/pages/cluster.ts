@@ -44,6 +44,12 @@ export class ClusterPage {
     return this.page.locator(".head-sentence");
   }
 
+  /** Opens the causes and the other ways of the banner. */
+  async openDetails() {
+    const details = this.page.locator("main .banner-more");
+    if ((await details.getAttribute("open")) === null) await details.locator("> summary").click();
+  }
+
   get dialog(): Locator {
     return this.page.getByRole("dialog");
   }
@@ -61,7 +67,7 @@ export class ClusterPage {
     if (member !== undefined) {
       await expect(this.row(member)).toBeVisible();
       if (!(await button.isVisible())) await this.row(member).locator("summary").click();
-    } else if (verb === "Replace member" || verb === "Rolling restart") {
+    } else if (verb === "Replace member" || verb === "Rolling restart" || verb === "Compact") {
       await this.page.locator("header.head summary").click();
     }
     return button;

@@ -5,6 +5,7 @@ pub mod access;
 pub mod activity;
 pub mod health;
 mod issues;
+pub mod job;
 pub mod observe;
 pub mod planning;
 pub mod preflight;

@@ -150,6 +150,13 @@ impl TestCluster {
         self
     }
 
+    /// It runs without data.
+    pub fn emptied(mut self, id: &str) -> Self {
+        let node = self.nodes.get_mut(&MemberId::from(id)).expect("staged");
+        node.asked = Some(format!("https://{id}:8200"));
+        self.answer(id, Answer::NotStarted)
+    }
+
     pub fn silent(self, id: &str) -> Self {
         self.answer(id, Answer::Silent("refused".to_owned()))
     }

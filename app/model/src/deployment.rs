@@ -220,6 +220,15 @@ pub struct TaskMember {
     pub has_open_raft_port: bool,
 }
 
+impl TaskMember {
+    /// Its name for people, never for commands.
+    #[must_use]
+    pub fn label(&self) -> &str {
+        let address = self.raft_address.as_ref().unwrap_or(&self.host);
+        crate::MemberId::from(self.name.as_str()).label(&self.name, address)
+    }
+}
+
 /// What happens on the machine. Data is only ever moved aside. Whatever starts a service also enables it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]

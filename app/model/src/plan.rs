@@ -352,6 +352,10 @@ impl PlanStep {
                 .is_some_and(|task| task.identity.is_some());
         if is_pod && (name.contains('/') || MemberId::from(name).is_generated(name)) {
             pod
+        } else if name.contains("://") {
+            crate::PeerAddress::place_of(name)
+        } else if MemberId::from(name).is_generated(name) && !host.is_empty() {
+            host
         } else {
             name
         }

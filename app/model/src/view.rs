@@ -214,14 +214,6 @@ impl MemberView {
                 .any(|name| is_same_host(name, &normalize_host(host)))
     }
 
-    /// Age of its own last answer; `None` if it never answered or was not started, even if
-    /// something else answered at its address before.
-    #[must_use]
-    pub fn answered_ms(&self) -> Option<u64> {
-        self.age_ms
-            .filter(|_| self.state != MemberState::NotStarted)
-    }
-
     /// The leader replicates to it at this moment. Stricter than `participation.counts`, which has
     /// a grace period for elections.
     #[must_use]

@@ -3,7 +3,7 @@
 
 use leptos::prelude::*;
 
-use super::{tags::Tone, unbroken::whole_ports};
+use super::{tags::Tone, unbroken::prose};
 use crate::{reactive::reactive_view, words};
 
 /// Pass texts that change as signals: a banner that is rebuilt closes its details.
@@ -44,9 +44,9 @@ pub fn Banner(
     view! {
         <div class=class>
             <p class="banner-text">
-                <strong>{reactive_view(move || whole_ports(&fact.get()))}</strong>
+                <strong>{reactive_view(move || prose(&fact.get()))}</strong>
                 " "
-                {reactive_view(move || whole_ports(&consequence.get()))}
+                {reactive_view(move || prose(&consequence.get()))}
             </p>
             {details}
             {button}

@@ -23,6 +23,18 @@ pub fn change_button(
     text: &str,
     label: String,
 ) -> AnyView {
+    change_button_with_class(cluster, tags, subject, text, label, "button button-small")
+}
+
+#[must_use]
+pub fn change_button_with_class(
+    cluster: &ClusterName,
+    tags: &[String],
+    subject: DialogSubject,
+    text: &str,
+    label: String,
+    class: &'static str,
+) -> AnyView {
     let permission = match &subject {
         DialogSubject::Change(action) => Permission::Act(action.verb()),
         DialogSubject::Maintenance(_) => Permission::Maintain,
@@ -74,7 +86,7 @@ pub fn change_button(
     view! {
         <button
             type="button"
-            class="button button-small needs-script"
+            class=format!("{class} needs-script")
             aria-label=label
             aria-disabled=is_refused.then_some("true")
             aria-busy=move || is_loading.get().then_some("true")

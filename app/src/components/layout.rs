@@ -94,10 +94,13 @@ fn Breadcrumbs() -> impl IntoView {
     let location = use_location().pathname;
     let state = use_live().state;
     let cluster = memo(move || state.with(|state| Some(state.cluster.as_ref()?.name.to_string())));
+    let work = memo(move || state.with(|state| title::of_work(&location.read(), state)));
     let breadcrumbs = move || {
         let path = location.get();
-        let current =
-            title::name_of_path(base.strip(&path)).unwrap_or_else(|| words::NOT_FOUND.to_owned());
+        let current = work
+            .get()
+            .or_else(|| title::name_of_path(base.strip(&path)));
+        let current = current.unwrap_or_else(|| words::NOT_FOUND.to_owned());
         let parents = parents(base.strip(&path), cluster.get()).into_iter().map(|(to, label)| {
             view! { <a href=base.path(&to)>{label}</a> <span class="top-slash" aria-hidden="true">"/"</span> }
         });

@@ -3,7 +3,8 @@
 use leptos::prelude::*;
 use quorate_model::ClusterName;
 
-use crate::base::{cluster_path, path, recovery_path};
+use crate::base::{cluster_path, path, plan_path, recovery_path};
+use crate::words::cluster::REVIEW_PLAN;
 
 /// A cluster's name, as a link to its page.
 #[must_use]
@@ -17,6 +18,12 @@ pub fn cluster_link(cluster: &ClusterName) -> AnyView {
 pub fn recovery_link(place: &str, class: &'static str, text: &'static str) -> AnyView {
     let href = recovery_path(place, &[]);
     view! { <a class=class href=href rel="external">{text}</a> }.into_any()
+}
+
+/// The main button of a page on which a plan waits for a person.
+#[must_use]
+pub fn review_link(plan: &str) -> AnyView {
+    view! { <a class="button button-primary" href=plan_path(plan)>{REVIEW_PLAN}</a> }.into_any()
 }
 
 /// A link to an audit entry.

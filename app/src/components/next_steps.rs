@@ -3,21 +3,24 @@
 use leptos::prelude::*;
 use quorate_model::{GuideSection, NextStep};
 
-use super::{change_dialog::command::scroll_stop, unbroken::whole_ports};
+use super::{
+    change_dialog::command::scroll_stop,
+    unbroken::{prose, whole_ports},
+};
 use crate::{base::path, words};
 
-/// All steps in order; a paragraph ends with its command. `class` is the CSS class of the
-/// paragraphs.
+/// All steps in order; a paragraph ends with its command, and a plan begins a new one.
+/// `class` is the CSS class of the paragraphs.
 #[must_use]
 pub fn next_steps(steps: &[NextStep], class: &'static str) -> Vec<AnyView> {
-    let paragraphs = steps.chunk_by(|step, _| step.command.is_none());
+    let paragraphs = steps.chunk_by(|step, next| step.command.is_none() && next.plan.is_none());
     paragraphs
         .map(|steps| {
             let texts: Vec<&str> = steps.iter().map(|step| step.text.as_str()).collect();
             let command = steps.last().and_then(command);
             let guide = steps.iter().find_map(|step| step.guide).map(guide_link);
             view! {
-                <p class=class>{whole_ports(&texts.join(" "))} {guide}</p>
+                <p class=class>{prose(&texts.join(" "))} {guide}</p>
                 {command}
             }
             .into_any()

@@ -5,7 +5,7 @@ use quorate_model::{Plan, PlanState, PlanStep, PlanStepState, Task};
 
 use super::{
     change_dialog::{before_after::before_after, command::Command},
-    unbroken::whole_ports,
+    unbroken::{prose, whole_ports},
 };
 use crate::{
     live::ShownPlan,
@@ -90,7 +90,7 @@ fn item(
     };
     let group = step.group.as_deref().map(words::in_group);
     let detail = format!("{}{detail}", group.unwrap_or_default());
-    let detail = (!detail.is_empty()).then(|| view! { <p class="hint">{detail}</p> });
+    let detail = (!detail.is_empty()).then(|| view! { <p class="hint">{prose(&detail)}</p> });
     let text = whole_ports(&step.text);
     view! {
         <li class="plan-step" data-state=state aria-current=current>

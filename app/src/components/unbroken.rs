@@ -54,6 +54,24 @@ pub fn whole_ports(text: &str) -> AnyView {
     parts.into_any()
 }
 
+/// Sentences in which commands are between backticks.
+#[must_use]
+pub fn prose(text: &str) -> AnyView {
+    if !text.matches('`').count().is_multiple_of(2) {
+        return whole_ports(text);
+    }
+    let parts = text.split('`').zip([false, true].into_iter().cycle());
+    let parts = parts.map(|(part, is_code)| {
+        let part = whole_ports(part);
+        if is_code {
+            view! { <code>{part}</code> }.into_any()
+        } else {
+            part
+        }
+    });
+    parts.collect::<Vec<AnyView>>().into_any()
+}
+
 fn whole(word: &str) -> AnyView {
     view! { <span class="unbroken">{word.to_owned()}</span> }.into_any()
 }
@@ -68,6 +86,12 @@ mod tests {
         let html = html(|| whole_ports("500 at 14:02:52: a=http://10.0.0.1:2380,b=[::1]:23801"));
         let expected = "500 at 14:02:52: a=http://10.0.0.1:<span class=\"unbroken\">2380</span>,b=[::1]:<span class=\"unbroken\">23801</span>";
         assert_eq!(html, expected);
+    }
+
+    #[test]
+    fn pairs_of_backticks_become_code() {
+        assert_eq!(html(|| prose("Run `a <b`.")), "Run <code>a &lt;b</code>.");
+        assert_eq!(html(|| prose("a ` b")), "a ` b");
     }
 
     #[test]

@@ -87,6 +87,11 @@ pub async fn page_state(
             for item in &mut state.events {
                 item.title = without_cluster(&item.title, name).to_owned();
             }
+            // The page has the policy's present sentence already.
+            if let Some(policy) = state.cluster.as_ref().and_then(|view| view.policy.as_ref()) {
+                let sentence = policy.sentence.trim_end_matches('.');
+                state.events.retain(|item| item.title != sentence);
+            }
         }
         Topic::Changes => {
             state.changes = json(&control.changes.list(operator, None, None, 100).await?.items);
@@ -165,6 +170,15 @@ fn remove_repetitions(view: &mut ClusterView, shown: &[Maintenance]) {
         // Their advice, such as adding a voter, is what the plan does.
         None => !issue.muted,
     });
+    if !reservations.is_empty()
+        && view.sentence.ends_with(" in maintenance.")
+        && let Some(end) = view.sentence.rfind(". ")
+    {
+        view.sentence.truncate(end + 1);
+    }
+    if let Some(plan) = &mut view.plan {
+        plan.title = without_cluster(&plan.title, view.name.as_str()).to_owned();
+    }
     let paused = view
         .plan
         .as_mut()
@@ -262,15 +276,18 @@ fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
     row.age_ms = None;
     row.lag_history = chart_points(&row.lag_history);
     row.leader.votes.clear();
-    // The fleet shows the worst issue, and the snapshots page those about snapshots. The worst
-    // one about the cluster's own state decides its colour.
+    // The fleet shows the worst issue, and the snapshots page those about snapshots. Those
+    // about the cluster's own state decide its colour.
     let worst = cluster.issues.first();
     let decisive = cluster
         .issues
         .iter()
         .find(|issue| issue.code.affects_verdict());
     row.issues.retain(|issue| {
-        Some(issue) == worst || Some(issue) == decisive || issue.code.is_about_snapshots()
+        Some(issue) == worst
+            || Some(issue) == decisive
+            || issue.severity == Severity::Critical
+            || issue.code.is_about_snapshots()
     });
     for issue in &mut row.issues {
         issue.hint = None;

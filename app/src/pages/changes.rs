@@ -1,13 +1,14 @@
 //! The plans, maintenance and changes of all clusters: open ones first, then the newest.
 
 use leptos::prelude::*;
+use quorate_domain::urgency::waits_for_person;
 use quorate_model::{Change, ChangeState, ClusterName, Maintenance, MaintenanceState};
 
 use crate::{
     base::{change_path, path, plan_path},
     components::{
         change_dialog::progress::sentence,
-        links::cluster_link,
+        links::{cluster_link, review_link},
         page_head::PageHead,
         panel::Panel,
         states::{EmptyState, ErrorState},
@@ -43,8 +44,17 @@ pub fn ChangesPage() -> impl IntoView {
             }
         })
     };
+    let awaited = memo(move || {
+        plans.with(|plans| {
+            let shown = plans
+                .iter()
+                .find(|shown| waits_for_person(shown.plan.state))?;
+            Some(shown.plan.id.clone())
+        })
+    });
+    let review = reactive_view(move || awaited.get().map(|id| review_link(&id)));
     view! {
-        <PageHead title=common::CHANGES sentence=Signal::derive(sentence) rest=Signal::derive(open)/>
+        <PageHead title=common::CHANGES sentence=Signal::derive(sentence) rest=Signal::derive(open)>{review}</PageHead>
         {reactive_view(move || plans.with(|plans| plan_list(plans)))}
         {reactive_view(move || maintenance.with(|all| maintenance_list(all)))}
         {move || match live.problem.get() {

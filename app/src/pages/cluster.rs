@@ -96,7 +96,6 @@ fn ClusterOverview(cluster: LiveCluster) -> impl IntoView {
     view! {
         <head::Head cluster/>
         {notices::notices(cluster)}
-        {policy::policy(cluster)}
         {reactive_view(move || (!many.get()).then(|| view! { <head::KeyFigures cluster/> }))}
         <div class="cluster">
             <div class="cluster-main">

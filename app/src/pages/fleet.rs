@@ -2,11 +2,12 @@
 
 use leptos::{ev, html, prelude::*};
 use leptos_router::hooks::{use_navigate, use_query_map};
-use quorate_domain::view::needs_attention;
+use quorate_domain::{text::headline, view::needs_attention};
 
 use crate::{
     base::path,
     components::{
+        banner::Banner,
         chip::Chip,
         figure_row::{Figure, figure_row},
         page_head::PageHead,
@@ -73,12 +74,14 @@ fn console_issue(state: RwSignal<PageState>) -> Option<AnyView> {
             .console
             .iter()
             .max_by_key(|issue| issue.severity)?;
-        Some((worst.text.clone(), Tone::of_severity(worst.severity)))
+        Some((
+            headline(worst, &Default::default(), &[]),
+            Tone::of_severity(worst.severity),
+        ))
     });
     let (text, tone) = worst?;
-    let class = format!("notice {}", tone.class());
-    let issues = path("/issues");
-    Some(view! { <p class=class>{text} " " <a href=issues>{common::ISSUES}</a></p> }.into_any())
+    let button = view! { <a class="button button-primary" href=path("/issues")>{common::cluster::WHAT_TO_DO}</a> }.into_any();
+    Some(view! { <Banner tone fact=text.fact consequence=text.consequence button/> }.into_any())
 }
 
 /// Each cluster with its members.

@@ -2,20 +2,25 @@
 //! and the next step.
 
 use leptos::prelude::*;
-use quorate_domain::view::issues_by_severity;
-use quorate_model::{ClusterName, ClusterSummary, Goal, Issue, NextStep, Permission, Severity};
+use quorate_domain::{
+    job::{LikelyJob, likely_job},
+    text::first_sentence,
+    view::issues_by_severity,
+};
+use quorate_model::{ClusterName, ClusterSummary, Goal, Issue, Permission, Severity};
 
 use crate::{
     base::{cluster_path, path},
     components::{
         DialogSubject,
-        change_button::change_button,
+        change_button::change_button_with_class,
         links::{cluster_link, recovery_link},
         next_steps::next_steps,
         page_head::PageHead,
         panel::Panel,
         states::{ErrorState, LoadingState},
         tags::{Tag, Tone},
+        unbroken::prose,
     },
     live::{PageState, ended_emergency_notice, use_live},
     pages::fleet::no_cluster,
@@ -132,11 +137,15 @@ fn no_issues(tolerances: &Tolerances) -> AnyView {
 }
 
 fn list(issues: &[IssueRow]) -> AnyView {
-    let items: Vec<_> = issues.iter().map(item).collect();
+    let items: Vec<_> = issues
+        .iter()
+        .enumerate()
+        .map(|(at, row)| item(row, at == 0))
+        .collect();
     view! { <ul class="panel" aria-label=common::ISSUES>{items}</ul> }.into_any()
 }
 
-fn item(IssueRow { cluster, issue }: &IssueRow) -> AnyView {
+fn item(IssueRow { cluster, issue }: &IssueRow, is_first: bool) -> AnyView {
     let now = use_live().now;
     let start = issue.since;
     let member = issue.member.as_ref().map(|id| {
@@ -150,11 +159,12 @@ fn item(IssueRow { cluster, issue }: &IssueRow) -> AnyView {
         None => words::QUORATE_ITSELF.into_any(),
     };
     let tone = Tone::of_severity(issue.severity);
+    let (fact, rest) = first_sentence(&issue.text);
     view! {
         <li class="issue-row">
             <Tag tone text=words::severity(issue.severity)/>
             <div class="issue-row-what">
-                <p class="issue-row-text">{issue.text.clone()}</p>
+                <p><strong class="issue-row-text">{fact}</strong> " " {prose(&rest)}</p>
                 {next_steps(&issue.next_steps, "issue-row-hint")}
                 <p class="issue-row-facts">
                     {place}
@@ -164,7 +174,7 @@ fn item(IssueRow { cluster, issue }: &IssueRow) -> AnyView {
                 </p>
             </div>
             <div class="issue-row-actions">
-                {cluster.as_ref().and_then(|cluster| fix(cluster, &issue.next_steps, member.as_deref()))}
+                {cluster.as_ref().and_then(|cluster| fix(cluster, issue, member.as_deref(), is_first))}
                 {open(cluster.as_ref())}
             </div>
         </li>
@@ -172,37 +182,46 @@ fn item(IssueRow { cluster, issue }: &IssueRow) -> AnyView {
     .into_any()
 }
 
-/// The button for the first step that Quorate can make itself.
-fn fix(cluster: &ClusterSummary, steps: &[NextStep], member: Option<&str>) -> Option<AnyView> {
+/// The button for the likely job, if Quorate does it. That of the most urgent issue is the main one.
+fn fix(
+    cluster: &ClusterSummary,
+    issue: &Issue,
+    member: Option<&str>,
+    is_first: bool,
+) -> Option<AnyView> {
     let name = &cluster.name;
-    let tags = &cluster.tags;
-    if let Some(goal) = steps.iter().find_map(|step| step.plan.clone()) {
-        let text = common::plans::goal(&goal);
-        if matches!(goal, Goal::Recover { .. }) {
-            return Some(recovery_link(name.as_str(), "button button-small", text));
-        }
-        let label = format!("{text} {}, {name}", member.unwrap_or_default());
-        return Some(change_button(
-            name,
-            tags,
-            DialogSubject::Plan(goal),
-            text,
-            label,
-        ));
-    }
-    let action = steps.iter().find_map(|step| step.action.clone())?;
-    let verb = common::verb(action.verb());
-    let text = match member.filter(|_| action.member().is_some()) {
-        Some(member) => format!("{verb} {member}"),
-        None => verb.to_owned(),
+    let class = if is_first && issue.severity > Severity::Info {
+        "button button-small button-primary"
+    } else {
+        "button button-small"
     };
-    let label = format!("{text}, {}", cluster.name);
-    Some(change_button(
+    let (text, label, subject) = match likely_job(issue, &cluster.members)? {
+        LikelyJob::Plan(goal) => {
+            let text = common::plans::goal(&goal);
+            if matches!(goal, Goal::Recover { .. }) {
+                return Some(recovery_link(name.as_str(), class, text));
+            }
+            let label = format!("{text} {}, {name}", member.unwrap_or_default());
+            (text.to_owned(), label, DialogSubject::Plan(goal))
+        }
+        LikelyJob::Change(action) => {
+            let verb = common::verb(action.verb());
+            let text = match action.member() {
+                Some(id) => format!("{verb} {}", cluster.name_of(id)),
+                None => verb.to_owned(),
+            };
+            let label = format!("{text}, {name}");
+            (text, label, DialogSubject::Change(action))
+        }
+        _ => return None,
+    };
+    Some(change_button_with_class(
         name,
-        tags,
-        DialogSubject::Change(action),
+        &cluster.tags,
+        subject,
         &text,
         label,
+        class,
     ))
 }
 
@@ -223,7 +242,7 @@ fn open(cluster: Option<&ClusterSummary>) -> Option<AnyView> {
 
 #[cfg(all(test, feature = "ssr"))]
 mod tests {
-    use quorate_model::{AccessRole, Action, IssueCode};
+    use quorate_model::{AccessRole, Action, IssueCode, NextStep};
 
     use super::*;
     use crate::{
@@ -277,6 +296,7 @@ mod tests {
         cluster.issues = vec![issue];
         let issues = issues(&[cluster], &[]);
         let admin = page(AccessRole::Admin, &issues);
+        assert_eq!(admin.matches("button-primary").count(), 1, "{admin}");
         assert!(admin.contains(">Compact</button>"), "{admin}");
         assert!(admin.contains("href=\"/q/clusters/blue\""), "{admin}");
         let viewer = page(AccessRole::Viewer, &issues);

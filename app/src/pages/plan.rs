@@ -19,11 +19,15 @@ use crate::{
         states::{ErrorState, LoadingState},
         tags::Tone,
         timestamp::moment_utc,
+        unbroken::prose,
     },
     live::{ShownPlan, parsed, use_live},
     pages::{
         change::approval::{decision, facts},
-        cluster::{action_button::plan_button, live_cluster::LiveCluster},
+        cluster::{
+            action_button::{ButtonStyle, plan_button},
+            live_cluster::LiveCluster,
+        },
     },
     reactive::{memo, reactive_view},
     session::use_session,
@@ -101,7 +105,7 @@ fn head(shown: Memo<Option<ShownPlan>>) -> AnyView {
                 <p class="head-sentence" aria-live="polite">
                     <strong>{move || sentence.get().0}</strong>
                     " "
-                    {move || sentence.get().1}
+                    {reactive_view(move || prose(&sentence.get().1))}
                 </p>
                 <p class="head-facts">{move || facts.get()}</p>
             </div>
@@ -198,8 +202,14 @@ fn remains(plan: &Plan) -> AnyView {
         .chain(resize)
         .enumerate()
         .map(|(at, goal)| {
-            recovery_button(plan, &goal)
-                .unwrap_or_else(|| plan_button(cluster, goal, format!("next-plan-{at}")))
+            let appearance = if at == 0 {
+                ButtonStyle::Primary
+            } else {
+                ButtonStyle::Plain
+            };
+            recovery_button(plan, &goal).unwrap_or_else(|| {
+                plan_button(cluster, goal, appearance, format!("next-plan-{at}"))
+            })
         })
         .collect();
     let buttons =
@@ -276,9 +286,9 @@ fn request(plan: &Plan) -> AnyView {
 fn controls(shown: &ShownPlan) -> Option<AnyView> {
     let first = match shown.plan.state {
         PlanState::Running | PlanState::Waiting => Some(button("pause", words::PAUSE)),
-        PlanState::Paused => Some(button("resume", words::RESUME)),
+        PlanState::Paused => Some(main_button("resume", words::RESUME)),
         PlanState::AwaitingApproval => None,
-        PlanState::Proposed => Some(start_button()),
+        PlanState::Proposed => Some(main_button("start", words::START_PROPOSED)),
         PlanState::Succeeded | PlanState::Stopped | PlanState::Cancelled | PlanState::Denied => {
             let href = cluster_path(shown.plan.cluster.as_str());
             return Some(view! { <a class="button" href=href>{fleet::OPEN}</a> }.into_any());
@@ -349,9 +359,9 @@ fn approval(shown: &ShownPlan) -> Option<AnyView> {
     Some(view! { <Panel id="approval" title=TITLE>{given} {decide}</Panel> }.into_any())
 }
 
-fn start_button() -> AnyView {
+fn main_button(value: &'static str, label: &'static str) -> AnyView {
     view! {
-        <button class="button button-primary" type="submit" name="decision" value="start">{words::START_PROPOSED}</button>
+        <button class="button button-primary" type="submit" name="decision" value=value>{label}</button>
     }
     .into_any()
 }

@@ -11,12 +11,14 @@ use serde::Deserialize;
 use crate::{
     base::{cluster_path, path, plan_path, recovery_path},
     components::{
+        banner::Banner,
         change_dialog::{checks::checks, draft::non_empty, progress::notes},
         next_steps::next_steps,
         notice::problem_notice,
         panel::{Panel, text_panel},
         plan_steps::plan_steps,
         recovery_sources::recovery_sources,
+        tags::Tone,
     },
     live::ShownPlan,
     static_page::{self, FieldRule, Frame, field},
@@ -334,11 +336,7 @@ fn runbook(shown: &ShownPlan) -> AnyView {
 fn open_plan(plan: &Plan) -> AnyView {
     let title = plan.title.clone();
     let href = plan_path(&plan.id);
-    view! {
-        <div class="banner running">
-            <div class="issue-text"><p class="issue-title">{title}</p> <p>{plans::IS_OPEN}</p></div>
-            <a class="button" href=href>{plans::OPEN}</a>
-        </div>
-    }
+    let button = view! { <a class="button" href=href>{plans::OPEN}</a> }.into_any();
+    view! { <Banner tone=Tone::Plain subject="running" fact=format!("{title}.") consequence=plans::IS_OPEN button/> }
     .into_any()
 }

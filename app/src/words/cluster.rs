@@ -1,5 +1,6 @@
 //! Text for the cluster page.
 
+pub use quorate_domain::text::first_sentence;
 use quorate_domain::{permission::roles_with, text::member_state_label};
 use quorate_model::{
     ClusterView, LeaderStatus, MemberState, MemberView, Permission, ReasonCode, StepRecord,
@@ -37,7 +38,14 @@ pub const OPEN_CHANGE: &str = "Open change";
 pub const CHANGE_RUNS: &str = "A change is running.";
 pub const REQUESTS: &str = "Requests/s";
 
+pub const REPLACE: &str = "Replace…";
+pub const HOW_TO_UNSEAL: &str = "How to unseal";
+pub const HOW_TO_START: &str = "How to start the members";
+pub const WHAT_TO_DO: &str = "What to do";
+
 pub const POLICY: &str = "Policy";
+pub const PROPOSAL: &str = "The policy proposes a plan.";
+pub const PROPOSAL_WAITS: &str = "Nothing changes until a person starts it.";
 pub const REVIEW_PLAN: &str = "Review plan";
 pub const SHOW_PLAN: &str = "Show plan";
 pub const POLICY_NOT_CHANGED: &str = "The policy was not changed";
@@ -112,15 +120,6 @@ pub const NOBODY: &str = "none";
 pub const UNKNOWN: &str = "unknown";
 
 pub const NO_MEMBERS: &str = "Members unknown. No node has reported the membership yet.";
-
-/// The first sentence, which the page emphasizes, and the rest.
-#[must_use]
-pub fn first_sentence(text: &str) -> (String, String) {
-    match text.split_once(". ") {
-        Some((first, rest)) => (format!("{first}."), rest.to_owned()),
-        None => (text.to_owned(), String::new()),
-    }
-}
 
 /// "OpenBao 2.7.2 · 5 voters, 2 learners in 3 zones"
 #[must_use]

@@ -106,7 +106,8 @@ pub const fn outlook(state: MaintenanceState) -> Option<&'static str> {
     match state {
         MaintenanceState::Waiting => Some("The maintenance starts by itself when it is safe."),
         MaintenanceState::Overdue => Some("Its members count as stopped until it has ended."),
-        MaintenanceState::Active | MaintenanceState::Ending | MaintenanceState::Ended => None,
+        MaintenanceState::Active => Some("It counts as stopped until the maintenance ends."),
+        MaintenanceState::Ending | MaintenanceState::Ended => None,
     }
 }
 
@@ -119,7 +120,7 @@ pub fn without_commands(text: &str) -> String {
     }
 }
 
-/// The last line of a banner.
+/// The last line of a banner's details.
 #[must_use]
 pub fn requested(maintenance: &Maintenance) -> String {
     let by = &maintenance.requested_by.name;

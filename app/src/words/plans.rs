@@ -41,12 +41,11 @@ pub const fn state(state: PlanState) -> &'static str {
     }
 }
 
-/// For the banner on a cluster's page: "Step 2 of 5 · Running. …"
+/// For the banner on a cluster's page: "Step 2 of 5 · Running."
 #[must_use]
 pub fn progress(plan: &OpenPlan) -> String {
-    let what = plan.waiting_for.as_deref().unwrap_or_default();
     format!(
-        "Step {} of {} · {}. {what}",
+        "Step {} of {} · {}.",
         plan.step,
         plan.steps,
         state(plan.state)

@@ -134,7 +134,7 @@ fn report(world: &World, id: &MemberId, node: &Node) -> Option<NodeReport> {
 
 fn answer(node: &Node) -> Answer {
     if node.hidden || node.running == Running::Frozen {
-        return Answer::Silent("no complete response in time".to_owned());
+        return Answer::Silent("timed out".to_owned());
     }
     if node.running == Running::Killed {
         return Answer::Silent("connection refused".to_owned());

@@ -1,13 +1,17 @@
 //! The banner and the severity of a cluster in any condition, with any work in progress.
 
 use proptest::prelude::*;
-use quorate_model::{Action, ClusterView, OpenPlan, PlanState, Severity, Verdict};
+use quorate_model::{
+    Action, ClusterView, Goal, MemberState, OpenPlan, PictureMember, PlanState, Severity, Verdict,
+};
 
 use super::{World, configuration, name, world};
 use crate::rules::{
+    job::LikelyJob,
     urgency::{Banner, cluster_severity, notices},
     view::render,
 };
+use crate::text::headline;
 
 /// All work is about the last node.
 #[derive(Clone, Debug)]
@@ -78,18 +82,62 @@ proptest! {
             }
             Some(Banner::Work) => prop_assert!(has_work),
             Some(Banner::Maintenance) => prop_assert!(work.has_maintenance && !has_work),
+            Some(Banner::Proposal) => prop_assert!(view.policy.is_some()),
             None => {
+                prop_assert_eq!(&shown.job, &None);
                 prop_assert!(!has_work && !work.has_maintenance);
                 prop_assert!(worst <= Some(Severity::Info));
             }
         }
-        // Only a running recovery takes the banner from a critical issue, or hides one.
+        // Only a running plan that repairs it takes the banner from a critical issue, or hides one.
         if work.plan != Some((PlanState::Running, true)) {
             for critical in view.issues.iter().filter(|issue| issue.severity == Severity::Critical) {
-                prop_assert!(shown.issues.contains(critical));
+                let is_repaired = view.plan.iter().any(|plan| plan.state.is_active() && plan.leaving.first() == critical.member.as_ref());
+                if is_repaired && view.quorum.holds() {
+                    continue;
+                }
+                prop_assert!(shown.issues.iter().any(|issue| issue.text == critical.text));
                 prop_assert_eq!(shown.banner, Some(Banner::Issue));
             }
         }
+    }
+
+    #[test]
+    fn headline_has_two_short_sentences(world in world(), work in work()) {
+        let (view, _) = staged(&world, &work);
+        let members: Vec<_> = view.members.iter().map(PictureMember::of).collect();
+        for issue in &view.issues {
+            let shown = headline(issue, &view.quorum, &members);
+            prop_assert!(!shown.fact.is_empty());
+            for sentence in [&shown.fact, &shown.consequence].into_iter().filter(|text| !text.is_empty()) {
+                prop_assert!(!sentence.contains(". ") && sentence.split(' ').count() <= 25, "{sentence}");
+                prop_assert!(!view.sentence.contains(sentence) && !shown.causes.contains(sentence), "{sentence}");
+            }
+        }
+    }
+
+    /// A backend's own error can be any text.
+    #[test]
+    fn headline_loses_no_word_of_any_text(world in world(), work in work(), text in "([a-zé]{1,30}[.:!?]? ){1,12}") {
+        let (view, _) = staged(&world, &work);
+        for mut issue in view.issues {
+            issue.text.clone_from(&text);
+            let shown = headline(&issue, &view.quorum, &[]);
+            let banner = format!("{} {}", shown.fact, shown.consequence);
+            prop_assert!(banner.matches(['.', '!', '?']).count() <= 2, "{banner}");
+            for word in text.split(|letter: char| !letter.is_alphabetic()) {
+                prop_assert!(banner.contains(word) || shown.causes.contains(word));
+            }
+        }
+    }
+
+    #[test]
+    fn recovery_is_not_offered_before_a_start(world in world(), work in work()) {
+        let (view, running) = staged(&world, &work);
+        let job = notices(&view, running.as_ref(), work.has_maintenance).job;
+        let with_data = view.members.iter().filter(|member| member.votes() && member.state != MemberState::NotStarted);
+        let is_recovery = matches!(job, Some(LikelyJob::Plan(Goal::Recover { .. })));
+        prop_assert!(!is_recovery || with_data.map(|_| 1).sum::<u32>() < view.quorum.majority);
     }
 
     #[test]

@@ -453,7 +453,7 @@ impl Checks<'_> {
             self.refuse(ReasonCode::NoAlarm, text::no_alarm());
         }
         if let Some(full) = view.members.iter().find(|member| member.store_full) {
-            self.refuse(ReasonCode::StoreFull, text::store_still_full(&full.name));
+            self.refuse(ReasonCode::StoreFull, text::store_still_full(full.label()));
         }
     }
 }

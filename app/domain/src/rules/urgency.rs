@@ -1,7 +1,13 @@
 //! How urgent the state of a cluster is, and what its page shows first. Does not depend on how pages
 //! draw either.
 
-use quorate_model::{Action, ClusterView, Goal, Issue, IssueCode, Quorum, Severity, Verdict};
+use quorate_model::{
+    Action, ClusterView, Goal, Issue, IssueCode, PictureMember, PlanState, PolicyState, Quorum,
+    Severity, Verdict,
+};
+
+use super::job::{LikelyJob, likely_job};
+use crate::text;
 
 /// What the numbers alone mean. `None`: all voters replicate, and a failure is tolerated.
 #[must_use]
@@ -28,8 +34,28 @@ pub fn cluster_severity(verdict: Verdict, quorum: &Quorum, issues: &[Issue]) -> 
     };
     // If the state is unknown, the cause may be Quorate's own access.
     let counts = |issue: &&Issue| verdict == Verdict::Unknown || issue.code.affects_verdict();
-    let severities = issues.iter().filter(counts).map(|issue| issue.severity);
+    let severities = issues.iter().filter(counts).map(|issue| {
+        // However urgent the repair is, the cluster still serves.
+        if verdict == Verdict::AtRisk && quorum.holds() && is_absence(issue) {
+            issue.severity.min(Severity::Warning)
+        } else {
+            issue.severity
+        }
+    });
     Some(severities.fold(least, Severity::max))
+}
+
+/// Whether it says only that a member does not take part.
+const fn is_absence(issue: &Issue) -> bool {
+    matches!(
+        issue.code,
+        IssueCode::MemberUnreachable
+            | IssueCode::MemberSealed
+            | IssueCode::MemberNotStarted
+            | IssueCode::MemberCannotJoin
+            | IssueCode::MemberFault
+            | IssueCode::MemberNotReplicating
+    )
 }
 
 /// The subject of a page's only banner.
@@ -40,12 +66,16 @@ pub enum Banner {
     /// The open plan or the running change.
     Work,
     Maintenance,
+    /// A plan of the policy that is not about the first issue.
+    Proposal,
 }
 
 /// What the page of a cluster reports. All but the subject of the banner has one line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notices {
     pub banner: Option<Banner>,
+    /// The main button of the page, which is in the banner.
+    pub job: Option<LikelyJob>,
     /// Most urgent first, without those that work in progress replaces.
     pub issues: Vec<Issue>,
 }
@@ -56,17 +86,73 @@ pub struct Notices {
 pub fn notices(view: &ClusterView, running: Option<&Action>, has_maintenance: bool) -> Notices {
     let issues = view.issues.iter();
     let issues = issues.filter(|issue| !is_replaced(view, running, issue));
-    let issues: Vec<Issue> = issues.cloned().collect();
+    let mut issues: Vec<Issue> = issues.cloned().collect();
+    let repair = issues.first().and_then(|issue| plan_for(view, issue));
     let banner = match issues.first().map(|issue| issue.severity) {
         // A recovery stops members on purpose. Other advice would work against it.
         _ if is_recovering(view) => Some(Banner::Work),
         Some(Severity::Critical) => Some(Banner::Issue),
         _ if view.plan.is_some() || view.running_change.is_some() => Some(Banner::Work),
         _ if has_maintenance => Some(Banner::Maintenance),
+        Some(Severity::Warning) if repair.is_some() => Some(Banner::Issue),
+        _ if proposal(view).is_some() => Some(Banner::Proposal),
         Some(Severity::Warning) => Some(Banner::Issue),
         Some(Severity::Info) | None => None,
     };
-    Notices { banner, issues }
+    let review = |id: &String| LikelyJob::ReviewPlan(id.clone());
+    let job = match (banner, issues.split_first_mut()) {
+        (Some(Banner::Issue), Some((first, others))) => {
+            for other in others {
+                other.edit_next_steps(|steps| {
+                    steps.retain(|step| step.command.is_none() || !first.next_steps.contains(step))
+                });
+            }
+            if repair.is_some() {
+                first
+                    .edit_next_steps(|steps| steps.retain(|step| *step != text::policy_has_plan()));
+            }
+            let members: Vec<_> = view.members.iter().map(PictureMember::of).collect();
+            repair.map(review).or_else(|| likely_job(first, &members))
+        }
+        (Some(Banner::Proposal), _) => proposal(view).map(review),
+        (Some(Banner::Work), _) => {
+            let plan = view.plan.as_ref();
+            plan.filter(|plan| waits_for_person(plan.state))
+                .map(|plan| review(&plan.id))
+        }
+        _ => None,
+    };
+    Notices {
+        banner,
+        job,
+        issues,
+    }
+}
+
+#[must_use]
+pub const fn waits_for_person(state: PlanState) -> bool {
+    matches!(
+        state,
+        PlanState::Proposed | PlanState::AwaitingApproval | PlanState::Waiting | PlanState::Paused
+    )
+}
+
+/// The ID of the policy's plan, until a person has started or approved it.
+#[must_use]
+pub fn proposal(view: &ClusterView) -> Option<&String> {
+    let policy = view.policy.as_ref()?;
+    policy
+        .plan
+        .as_ref()
+        .filter(|_| policy.state == PolicyState::Proposed)
+}
+
+/// The ID of the open or proposed plan that repairs this issue.
+fn plan_for<'a>(view: &'a ClusterView, issue: &Issue) -> Option<&'a String> {
+    match (&view.plan, &issue.member) {
+        (Some(plan), Some(id)) if plan.leaving.contains(id) && is_absence(issue) => Some(&plan.id),
+        _ => proposal(view).filter(|_| issue.next_steps.contains(&text::policy_has_plan())),
+    }
 }
 
 fn is_recovering(view: &ClusterView) -> bool {
@@ -75,7 +161,7 @@ fn is_recovering(view: &ClusterView) -> bool {
 }
 
 /// Whether a plan, a change, a maintenance or a policy takes the place of this issue. A critical one
-/// stays, unless a running recovery repairs it.
+/// stays, unless a running plan repairs it.
 fn is_replaced(view: &ClusterView, running: Option<&Action>, issue: &Issue) -> bool {
     let steps = || issue.next_steps.iter();
     let offers_recovery = steps().any(|step| matches!(step.plan, Some(Goal::Recover { .. })));
@@ -86,6 +172,9 @@ fn is_replaced(view: &ClusterView, running: Option<&Action>, issue: &Issue) -> b
     let is_leaving = plan
         .zip(issue.member.as_ref())
         .is_some_and(|(plan, id)| plan.leaving.contains(id));
+    if is_leaving && is_absence(issue) && view.quorum.holds() {
+        return true;
+    }
     // Advice leaves the new member and the next leader open.
     let is_running = |advised: &Action| {
         running.is_some_and(|action| {
@@ -125,6 +214,8 @@ mod tests {
         assert_eq!(severity(three()), None);
         assert_eq!(severity(TestCluster::voters(2)), Some(Warning));
         assert_eq!(severity(three().silent("n3")), Some(Warning));
+        let long_gone = three().silent("n3").poll().later(600_000);
+        assert_eq!(severity(long_gone), Some(Warning));
         let planned = three().in_maintenance("n3").silent("n3");
         assert_eq!(severity(planned), Some(Warning));
         let lost = || three().silent("n2").silent("n3");

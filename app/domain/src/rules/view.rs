@@ -322,7 +322,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Issue]) -
         lag: row.lag.map(|(lag, _)| lag),
         lag_source: row.lag.map(|(_, source)| source),
         last_contact_ms: progress.and_then(|progress| progress.last_contact_ms),
-        age_ms: row.age_ms,
+        age_ms: row.age_ms.filter(|_| !row.has_never_run()),
         answering: row.answering,
         is_lost: status.leader.member.is_some()
             && !agreed

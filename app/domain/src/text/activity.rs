@@ -224,8 +224,8 @@ fn issue_ended(
             format!("Overdue for {lasted}"),
         ),
         _ => (
-            format!("An issue of {cluster} ended after {lasted}"),
-            format!("“{}”", split(text).0),
+            format!("No longer reported in {cluster}: “{}”", split(text).0),
+            format!("Lasted {lasted}"),
         ),
     };
     (Tone::Ok, title, vec![detail])

@@ -377,11 +377,16 @@ pub fn do_not_unseal(address: &str, refusal: &str) -> String {
     )
 }
 
-/// `address`: the Raft address that the new member has announced.
+/// `address`: the Raft address that the new member has announced. Every join passes through this state, so
+/// there is advice only once it is late.
 #[must_use]
-pub fn joined_but_unreached(name: &str, address: &str) -> String {
+pub fn joined_but_unreached(name: &str, address: &str, is_late: bool) -> String {
+    let fact = format!("{name} has joined, and waits for the leader to reach it at {address}.");
+    if !is_late {
+        return fact;
+    }
     format!(
-        "{name} has joined, but the leader has never reached it at {address}. If this lasts, open that port. If the address is wrong, remove {name} after this change and add it again."
+        "{fact} Open that port. If the address is wrong, remove {name} after this change and add it again."
     )
 }
 

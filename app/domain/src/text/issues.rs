@@ -8,6 +8,7 @@ use crate::text::who_names_whom;
 
 mod advice;
 mod connectivity;
+mod headline;
 mod latent;
 mod lineage;
 mod members;
@@ -17,6 +18,7 @@ mod warnings;
 
 pub use advice::*;
 pub use connectivity::*;
+pub use headline::*;
 pub(crate) use latent::*;
 pub use lineage::*;
 pub use members::*;

@@ -389,7 +389,7 @@ pub(super) fn operation_title(view: &ClusterView, operation: &RecoveryOperation)
     let cluster = &view.name;
     match operation {
         RecoveryOperation::Save { member, .. } => {
-            format!("Save a snapshot of {} in {cluster}", view.name_of(member))
+            format!("Save a snapshot of {} in {cluster}", view.label_of(member))
         }
         RecoveryOperation::Restore { snapshot } => {
             format!("Restore {cluster} from the snapshot {snapshot}")

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use quorate_domain::text::level_label;
 use quorate_model::{Check, Level};
 
-use crate::{components::unbroken::whole_ports, words::actions as words};
+use crate::{components::unbroken::prose, words::actions as words};
 
 /// The list of checks; a symbol and a word show each result.
 #[must_use]
@@ -54,7 +54,7 @@ pub fn line(result: Level, text: &str) -> AnyView {
             <span class="check-mark" aria-hidden="true">{words::level_mark(result)}</span>
             <span>
                 <span class="unseen">{format!("{}: ", level_label(result))}</span>
-                {whole_ports(text)}
+                {prose(text)}
             </span>
         </li>
     }

@@ -15,6 +15,7 @@ use super::{
 use crate::{
     api::{self, RequestFailure},
     components::{
+        banner::Banner,
         notice::problem_notice,
         ring::{RingSize, picture_ring},
         tags::{Tag, Tone},
@@ -283,13 +284,10 @@ fn answer_view(answer: Option<&StopResult>) -> AnyView {
                 .replace(" still ", " "),
         ),
     };
-    let class = format!("banner {}", tone.class());
     let (first, rest) = first_sentence(&sentence);
     let rows: Vec<AnyView> = preview.clusters.iter().map(row).collect();
     view! {
-        <div class=class role="status">
-            <div class="issue-text"><p class="issue-title">{first}</p> <p>{rest}</p></div>
-        </div>
+        <div role="status"><Banner tone fact=first consequence=rest/></div>
         <ul class="panel" aria-label=words::CLUSTERS>{rows}</ul>
     }
     .into_any()

@@ -132,7 +132,7 @@ fn note_view(note: &str) -> AnyView {
         let command = note.to_owned();
         return view! { <Command command label=words::NEW_MEMBER_COMMAND/> }.into_any();
     }
-    crate::components::unbroken::whole_ports(note)
+    crate::components::unbroken::prose(note)
 }
 
 /// Sentences under a heading; without one if the panel already has a title.

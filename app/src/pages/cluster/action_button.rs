@@ -128,9 +128,13 @@ pub fn dialog_button(
 }
 
 /// The button of a next step with a plan. A recovery has a page instead of a dialog.
-pub fn plan_button(cluster: LiveCluster, goal: Goal, id: String) -> AnyView {
+pub fn plan_button(
+    cluster: LiveCluster,
+    goal: Goal,
+    appearance: ButtonStyle,
+    id: String,
+) -> AnyView {
     let label = plans::goal(&goal);
-    let appearance = ButtonStyle::Primary;
     if matches!(goal, Goal::Recover { .. }) {
         return recovery_link(&cluster.place(), appearance.class(), label);
     }
@@ -222,7 +226,8 @@ pub fn refusals(session: Option<&UserSession>, view: &ClusterView, verbs: &[Verb
         let why = if refused.is_about_role {
             format!("{}.", refused.brief)
         } else {
-            refused.full
+            // What to do about it is the subject of the banner.
+            words::first_sentence(&refused.full).0
         };
         let label = words::member_verb(*verb, true);
         match reasons.iter_mut().find(|(_, other)| *other == why) {

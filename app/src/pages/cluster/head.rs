@@ -23,13 +23,7 @@ use crate::{
 };
 
 /// The changes that have a button, in the order of the buttons.
-const VERBS: [Verb; 5] = [
-    Verb::CheckIntegrity,
-    Verb::Compact,
-    Verb::Disarm,
-    Verb::Snapshot,
-    Verb::AddLearner,
-];
+const VERBS: [Verb; 2] = [Verb::Snapshot, Verb::AddLearner];
 
 #[component]
 pub fn Head(cluster: LiveCluster) -> impl IntoView {
@@ -49,12 +43,10 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
         let updated = live.now.get().minus_ms(age).minus_ms(live.silence_ms.get());
         Some(words::updated_at(&updated.clock()))
     });
-    let [check, compact, disarm, snapshot, add] = VERBS.map(|verb| {
+    let [snapshot, add] = VERBS.map(|verb| {
         let offered = memo(move || cluster.read(|view| verdict(view, verb, None).is_some()));
-        let (appearance, id) = match verb {
-            Verb::AddLearner => (ButtonStyle::Primary, "act-add-learner".to_owned()),
-            _ => (ButtonStyle::Plain, format!("act-{}", verb.as_str())),
-        };
+        let appearance = ButtonStyle::Plain;
+        let id = format!("act-{}", verb.as_str());
         reactive_view(move || {
             offered.get().then(|| {
                 view! {
@@ -107,7 +99,7 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
                 </p>
             </div>
             <div class="head-actions">
-                {vec![check, compact, disarm, snapshot, maintenance, add]}
+                {vec![snapshot, maintenance, add]}
                 {cluster_menu(cluster)}
                 <p class="why needs-no-script">{words::ACTIONS_NEED_SCRIPTS}</p>
             </div>
@@ -215,6 +207,8 @@ fn zones(view: &ClusterView) -> Option<Figure> {
         _ if count == 0 => return None,
         // Then no zone is to blame.
         _ if !view.quorum.holds() => (count.to_string(), "", Tone::Plain),
+        // Zones count a member in maintenance while it runs, unlike the sentence above.
+        [] if !view.maintenance.is_empty() => (count.to_string(), "", Tone::Plain),
         [] => (count.to_string(), words::ANY_ZONE_MAY_FAIL, Tone::Plain),
         zones if view.zones.iter().all(can_promote) => {
             (words::critical(zones), words::PROMOTIONS_HELP, Tone::Warn)

@@ -129,7 +129,7 @@ fn facts(view: &ClusterView, member: &MemberView) -> Vec<(&'static str, String)>
         ),
         (
             words::LAST_SEEN,
-            Some(figures::answered(member.answered_ms(), member.answering)),
+            Some(figures::answered(member.age_ms, member.answering)),
         ),
         (words::RESTARTED, member.restarted_ms.map(figures::ago)),
         (

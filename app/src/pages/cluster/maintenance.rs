@@ -8,12 +8,12 @@ use quorate_model::{ClusterView, Maintenance, MaintenanceState, Permission};
 use super::live_cluster::LiveCluster;
 use crate::{
     base::{path, segment},
-    components::{ask_first::ask_first, tags::Tone},
+    components::{ask_first::ask_first, banner::Banner, tags::Tone},
     lazy_part::part,
     live::{parsed, use_live},
     reactive::{memo, reactive_view},
     session::use_session,
-    words::maintenance as words,
+    words::{cluster::first_sentence, maintenance as words},
 };
 
 part! {
@@ -85,64 +85,71 @@ pub fn OpenMaintenance(cluster: LiveCluster, is_banner: Memo<bool>) -> impl Into
 }
 
 fn notice(maintenance: &Maintenance, access: &Access, is_banner: bool) -> AnyView {
-    let tone = Tone::of_maintenance(maintenance.state).class();
-    let headline = words::headline(maintenance);
-    let who = words::requested(maintenance);
-    let details = maintenance.waiting_for.iter().chain(&maintenance.warnings);
-    let details: Vec<AnyView> = details
+    let tone = Tone::of_maintenance(maintenance.state);
+    let fact = words::headline(maintenance);
+    let texts = maintenance.waiting_for.iter().chain(&maintenance.warnings);
+    let texts: Vec<String> = texts
         .map(|text| words::without_commands(text))
         .chain(words::outlook(maintenance.state).map(str::to_owned))
-        .map(|text| view! { <p>{text}</p> }.into_any())
         .collect();
-    let form = access.can_end.then(|| form(maintenance, access));
-    if !is_banner {
-        return view! {
-            <details class=format!("issue {tone}")>
-                <summary class="issue-title">{headline}</summary>
-                <div class="issue-text">{details} <span class="under">{who}</span></div>
-                {form}
-            </details>
-        }
+    let (consequence, rest) = if is_banner {
+        first_sentence(&texts.join(" "))
+    } else {
+        (String::new(), texts.join(" "))
+    };
+    let [button, force] = buttons(maintenance, access).map(|button| {
+        let button = button.filter(|_| access.can_end);
+        button
+            .map(|button| form(maintenance, access, button))
+            .into_any()
+    });
+    let rest = (!rest.is_empty()).then(|| view! { <p>{rest}</p> });
+    let who = words::requested(maintenance);
+    let details = view! { <div class="issue-text">{rest} <p class="under">{who}</p> {force}</div> }
         .into_any();
+    if is_banner {
+        return view! { <Banner tone subject="maintenance" fact consequence details button/> }
+            .into_any();
     }
     view! {
-        <div class=format!("banner maintenance {tone}")>
-            <div class="issue-text">
-                <p class="issue-title">{headline}</p>
-                {details}
-                <span class="under">{who}</span>
-            </div>
-            {form}
-        </div>
+        <details class=format!("issue {}", tone.class())>
+            <summary class="issue-title">{fact}</summary>
+            {details}
+            {button}
+        </details>
     }
     .into_any()
 }
 
-fn form(maintenance: &Maintenance, access: &Access) -> AnyView {
+/// The usual way to end it, and the one by force.
+fn buttons(maintenance: &Maintenance, access: &Access) -> [Option<AnyView>; 2] {
     let button = |value: &'static str, label: &'static str| {
         view! { <button class="button" type="submit" name="how" value=value>{label}</button> }
             .into_any()
     };
-    let mut buttons = Vec::new();
     if maintenance.state == MaintenanceState::Waiting {
-        buttons.push(button("end", words::CANCEL));
-    } else if maintenance.released_at.is_none() {
-        buttons.push(button("end", words::END));
-    } else {
-        if maintenance.unproven().is_some() {
-            buttons.push(button("confirm", words::CONFIRM));
-        }
-        if access.can_force {
-            let force = button("force", words::END_BY_FORCE);
-            buttons.push(ask_first(words::END_BY_FORCE, words::FORCE_EFFECT, force));
-        }
+        return [Some(button("end", words::CANCEL)), None];
     }
+    if maintenance.released_at.is_none() {
+        return [Some(button("end", words::END)), None];
+    }
+    let confirm = maintenance
+        .unproven()
+        .map(|_| button("confirm", words::CONFIRM));
+    let force = access.can_force.then(|| {
+        let force = button("force", words::END_BY_FORCE);
+        ask_first(words::END_BY_FORCE, words::FORCE_EFFECT, force)
+    });
+    [confirm, force]
+}
+
+fn form(maintenance: &Maintenance, access: &Access, button: AnyView) -> AnyView {
     let action = path(&format!("/maintenance/{}/end", segment(&maintenance.id)));
     let place = access.place.clone();
     view! {
         <form class="head-actions" method="post" action=action>
             <input type="hidden" name="cluster" value=place/>
-            {buttons}
+            {button}
         </form>
     }
     .into_any()

@@ -1,21 +1,23 @@
 //! The members as a table: the accessible equivalent of the graph, with the same data and actions.
 
 use leptos::prelude::*;
-use quorate_model::{ClusterView, MemberId, MemberState, MemberView, ReasonCode, Verb};
+use quorate_domain::job::{MemberJob, member_job, replacement};
+use quorate_model::{ClusterView, MemberId, MemberView, Verb};
 
 use super::{
-    action_button::{ActionButton, ButtonStyle},
+    action_button::{ActionButton, ButtonStyle, dialog_button},
     inspector,
     live_cluster::{LiveCluster, LiveMember},
     menu::menu,
 };
 use crate::{
     components::{
+        DialogSubject,
         tags::{RoleTag, StateTag},
         timestamp::age_now,
     },
     reactive::{keyed_list, memo, reactive_view},
-    words::{cluster as words, figures},
+    words::{cluster as words, figures, maintenance::MAINTENANCE},
 };
 
 #[component]
@@ -107,7 +109,7 @@ fn row(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyV
         })
     });
     let age = age_now(Signal::derive(move || {
-        member.read(|_, member| member.answered_ms())
+        member.read(|_, member| member.age_ms)
     }));
     let answered = memo(move || {
         let age = age.get();
@@ -142,18 +144,7 @@ fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) -> AnyView {
                 .iter()
                 .map(|verdict| verdict.action)
                 .collect();
-            // Actions that the backend does not support are in the menu, with the reason.
-            let offered = |verb: &Verb| {
-                let verdict = member
-                    .actions
-                    .iter()
-                    .find(|verdict| verdict.action == *verb);
-                verdict.is_some_and(|verdict| !verdict.reasons.contains(&ReasonCode::NotSupported))
-            };
-            let first = primary_action(member, leads).filter(offered);
-            let first = first.or_else(|| verbs.first().copied());
-            // A member in maintenance is expected back.
-            let first = first.filter(|_| member.maintenance.is_none());
+            let first = member_job(view, member);
             (leads, member.name.clone(), first, verbs)
         })
     });
@@ -164,11 +155,22 @@ fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) -> AnyView {
         }
         let more: Vec<Verb> = verbs
             .into_iter()
-            .filter(|verb| Some(*verb) != first)
+            .filter(|verb| Some(MemberJob::Change(*verb)) != first)
             .collect();
-        let button = first.map(|verb| {
-            let button = format!("act-{}-{id}", verb.as_str());
-            view! { <ActionButton cluster verb member=Some(id.clone()) leads appearance=ButtonStyle::Small id=button/> }
+        let appearance = ButtonStyle::Small;
+        let button = first.map(|job| match job {
+            MemberJob::Change(verb) => {
+                let button = format!("act-{}-{id}", verb.as_str());
+                view! { <ActionButton cluster verb member=Some(id.clone()) leads appearance id=button/> }.into_any()
+            }
+            MemberJob::Replace => {
+                let subject = DialogSubject::Plan(replacement(&id));
+                dialog_button(cluster, subject, words::REPLACE, appearance, format!("act-replace-{id}"))
+            }
+            MemberJob::Maintenance => {
+                let subject = DialogSubject::Maintenance(Some(id.clone()));
+                dialog_button(cluster, subject, MAINTENANCE, appearance, format!("act-maintenance-{id}"))
+            }
         });
         let menu = menu(cluster, &id, &name, leads, more);
         Some(view! {
@@ -179,21 +181,6 @@ fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) -> AnyView {
         })
     };
     reactive_view(offer)
-}
-
-const fn primary_action(member: &MemberView, leads: bool) -> Option<Verb> {
-    if leads {
-        Some(Verb::Transfer)
-    } else if matches!(
-        member.state,
-        MemberState::Unreachable | MemberState::NotReplicating
-    ) {
-        Some(Verb::Remove)
-    } else if member.role.votes() {
-        Some(Verb::Demote)
-    } else {
-        Some(Verb::Promote)
-    }
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub fn menu(
 ) -> AnyView {
     let mut items: Vec<AnyView> = verbs
         .into_iter()
-        .map(|verb| item(cluster, id.clone(), leads, verb))
+        .map(|verb| item(cluster, Some(id.clone()), leads, verb))
         .collect();
     let maintenance = DialogSubject::Maintenance(Some(id.clone()));
     items.push(dialog_item(cluster, maintenance, MAINTENANCE));
@@ -35,13 +35,24 @@ pub fn menu(
     list(format!("more-{id}"), name, items)
 }
 
-/// The plans that fit the cluster.
+/// The plans that fit the cluster, and its rare changes.
 pub fn cluster_menu(cluster: LiveCluster) -> AnyView {
-    let offered = memo(move || cluster.read(|view| (view.place(), goals(view))));
+    let offered = memo(move || {
+        cluster.read(|view| {
+            let mut verbs = vec![Verb::CheckIntegrity, Verb::Compact, Verb::Disarm];
+            verbs.retain(|verb| verdict(view, *verb, None).is_some());
+            (view.place(), goals(view), verbs)
+        })
+    });
     reactive_view(move || {
-        let (name, goals) = offered.get();
+        let (name, goals, verbs) = offered.get();
         let items = goals.into_iter().map(|goal| plan_item(cluster, goal));
         let mut items: Vec<AnyView> = items.collect();
+        items.extend(
+            verbs
+                .into_iter()
+                .map(|verb| item(cluster, None, false, verb)),
+        );
         items.push(recovery_link(&name, "menu-item", plans::RECOVERY));
         list("cluster-menu".to_owned(), &name, items)
     })
@@ -101,15 +112,15 @@ fn dialog_item(cluster: LiveCluster, subject: DialogSubject, label: &'static str
     view! { <button type="button" class="menu-item" on:click=press>{label}</button> }.into_any()
 }
 
-fn item(cluster: LiveCluster, id: MemberId, leads: bool, verb: Verb) -> AnyView {
+fn item(cluster: LiveCluster, id: Option<MemberId>, leads: bool, verb: Verb) -> AnyView {
     let session = use_session();
-    let Some(action) = action(verb, Some(&id), leads) else {
+    let Some(action) = action(verb, id.as_ref(), leads) else {
         return ().into_any();
     };
     let press = open_dialog(cluster, DialogSubject::Change(action));
     let refused = memo(move || {
         let refused =
-            |view: &ClusterView| refusal(session.as_ref(), view, verdict(view, verb, Some(&id))?);
+            |view: &ClusterView| refusal(session.as_ref(), view, verdict(view, verb, id.as_ref())?);
         cluster.with_view(refused).flatten()
     });
     view! {

@@ -13,15 +13,17 @@ use crate::{
     words::{cluster as words, plans},
 };
 
-pub fn policy(cluster: LiveCluster) -> AnyView {
+/// `is_in_banner`: the banner has the button for its plan.
+pub fn policy(cluster: LiveCluster, is_in_banner: bool) -> AnyView {
     let session = use_session();
-    reactive_view(move || cluster.read(|view| line(view, session.as_ref())))
+    reactive_view(move || cluster.read(|view| line(view, session.as_ref(), is_in_banner)))
 }
 
-fn line(view: &ClusterView, session: Option<&UserSession>) -> Option<AnyView> {
+fn line(view: &ClusterView, session: Option<&UserSession>, is_in_banner: bool) -> Option<AnyView> {
     let policy = view.policy.as_ref()?;
     let mut controls = Vec::new();
-    if let Some(id) = &policy.plan {
+    let is_linked = |id: &String| is_in_banner || view.plan.iter().any(|plan| plan.id == *id);
+    if let Some(id) = policy.plan.as_ref().filter(|id| !is_linked(id)) {
         let label = match policy.state {
             PolicyState::Proposed => words::REVIEW_PLAN,
             _ => words::SHOW_PLAN,

@@ -66,6 +66,7 @@ fn head_shows_status_and_update_time() {
     assert!(html.contains("OpenBao 2.7.2 · 5 voters, 2 learners in 7 zones"));
     assert!(html.contains("updated 14:02:51 UTC"));
     assert_eq!(html.matches("<h1").count(), 1);
+    assert!(!html.contains("button-primary"));
 }
 
 fn key_figures(view: ClusterView) -> String {
@@ -131,15 +132,16 @@ fn disabled_button_shows_its_reason() {
 #[test]
 fn viewer_sees_required_role() {
     let html = table(sample::view(), AccessRole::Viewer);
-    assert!(html.contains("Demote: needs admin"));
+    assert!(html.contains("Promote: needs operator"));
     assert!(html.contains("Transfer leadership: needs operator"));
 }
 
 #[test]
-fn silent_voter_offers_removal_first() {
+fn rows_offer_the_likely_job() {
     let html = table(sample::view(), AccessRole::Admin);
-    assert!(html.contains("id=\"act-remove-bao-eu2-b\""));
-    assert!(html.contains("id=\"act-demote-bao-eu2-a\""));
+    assert!(html.contains("id=\"act-replace-bao-eu2-b\""));
+    assert!(html.contains("id=\"act-maintenance-bao-eu2-a\""));
+    assert!(!html.contains("act-demote") && !html.contains("button-primary"));
 }
 
 #[test]
@@ -176,7 +178,12 @@ fn issues(view: ClusterView) -> String {
 #[test]
 fn most_urgent_issue_is_shown_with_its_fix() {
     let html = issues(sample::view());
-    let (banner, others) = html.split_once("<details").unwrap();
+    let (banner, others) = html.split_once("<details class=\"issue").unwrap();
+    let (visible, _) = banner.split_once("<details").unwrap();
+    assert!(
+        visible.contains("unreachable.</strong> The other voters keep the quorum.</p>"),
+        "{visible}"
+    );
     for text in [
         "banner tone-warn",
         "bao-eu2-b is unreachable.",
@@ -202,7 +209,7 @@ fn notes_are_one_line_each() {
     assert!(!html.contains("banner"));
     assert_eq!(html.matches("<details").count(), 2);
     assert_eq!(
-        html.matches("id=\"fix-member-unreachable-bao-eu2-b\"")
+        html.matches("id=\"fix-member-unreachable-bao-eu2-b-0\"")
             .count(),
         1
     );
@@ -230,8 +237,18 @@ fn replaceable() -> ClusterView {
 #[test]
 fn dead_voter_offers_its_replacement_first() {
     let html = issues(replaceable());
-    let (replace, _) = html.split_once("Remove bao-eu2-b</button>").unwrap();
-    assert!(replace.contains("Replace member</button>"), "{html}");
+    assert!(main_button(&html).contains("Replace member"), "{html}");
+    let (details, _) = html.split_once("</details>").unwrap();
+    assert!(details.contains("Remove bao-eu2-b</button>"), "{html}");
+}
+
+/// There must be exactly one.
+#[track_caller]
+fn main_button(html: &str) -> &str {
+    assert_eq!(html.matches("button-primary").count(), 1, "{html}");
+    html.lines()
+        .find(|line| line.contains("button-primary"))
+        .unwrap()
 }
 
 fn replacement() -> OpenPlan {
@@ -257,7 +274,7 @@ fn running_plan_replaces_the_issue_that_it_repairs() {
     let mut view = replaceable();
     view.plan = Some(replacement());
     let html = part(view.clone(), AccessRole::Viewer, notices);
-    assert_eq!(html.matches("class=\"banner").count(), 1, "{html}");
+    assert_eq!(html.matches("class=\"banner ").count(), 1, "{html}");
     for text in [
         "/q/plans/0193-p",
         "Step 2 of 5",
@@ -267,7 +284,11 @@ fn running_plan_replaces_the_issue_that_it_repairs() {
     }
     assert!(!html.contains("is unreachable"), "{html}");
     view.issues[0].severity = Severity::Critical;
-    assert!(issues(view).contains("is unreachable"));
+    assert!(!issues(view.clone()).contains("is unreachable"));
+    view.plan.as_mut().unwrap().state = PlanState::Paused;
+    let paused = issues(view);
+    assert!(paused.contains("is unreachable"), "{paused}");
+    assert!(main_button(&paused).contains("/q/plans/0193-p"));
 }
 
 #[test]
@@ -281,7 +302,8 @@ fn issue_links_to_recovery_until_one_runs() {
         with: Vec::new(),
     });
     let html = issues(view.clone());
-    let (banner, _) = html.split_once("<details").unwrap();
+    assert!(main_button(&html).contains("What to do</summary>"));
+    let (banner, _) = html.split_once("</details>").unwrap();
     assert!(banner.contains("/q/clusters/vault-eu/recovery"), "{html}");
     assert!(banner.contains("Recover…</a>"), "{html}");
     view.plan = Some(OpenPlan {

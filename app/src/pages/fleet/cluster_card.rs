@@ -1,6 +1,7 @@
 //! One cluster with its members: a fleet of one or two clusters needs no table.
 
 use leptos::prelude::*;
+use quorate_domain::text::headline;
 use quorate_model::{ClusterSummary, PictureMember};
 
 use super::table::{drawn, leader};
@@ -20,7 +21,8 @@ pub fn cluster_card(cluster: &ClusterSummary) -> AnyView {
     let href = cluster_path(&name);
     let issue = cluster.issues.first().map(|issue| {
         let class = format!("notice {}", Tone::of_severity(issue.severity).class());
-        view! { <p class=class>{issue.text.clone()}</p> }
+        let shown = headline(issue, &cluster.quorum, &cluster.members);
+        view! { <p class=class>{format!("{} {}", shown.fact, shown.consequence)}</p> }
     });
     let verdict = format!("verdict {}", Tone::of_summary(cluster).class());
     let (first, rest) = common::first_sentence(&cluster.sentence);

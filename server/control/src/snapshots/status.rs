@@ -44,8 +44,17 @@ impl Snapshots {
         // One from the future was taken while the clock was wrong, and would hide that newer ones are missing.
         let now = self.core.now();
         snapshots.retain(|snapshot| !snapshot.foreign && snapshot.at <= now);
+        // A restored cluster is often smaller, so sizes of an earlier history say nothing.
+        let history = |snapshot: &Snapshot| {
+            snapshot
+                .origin
+                .as_ref()
+                .map(|origin| origin.history.clone())
+        };
+        let present = snapshots.first().and_then(history);
         let sizes = snapshots
             .iter()
+            .filter(|snapshot| history(snapshot) == present)
             .filter_map(|snapshot| snapshot.bytes)
             .take(1 + COMPARED_SIZES);
         let copies = snapshots

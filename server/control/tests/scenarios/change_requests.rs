@@ -256,6 +256,10 @@ async fn malformed_requests_get_reason_and_no_audit_entry() {
             "reason is missing",
         ),
         (
+            with(|request| request.reason = "…".to_owned()),
+            "placeholder",
+        ),
+        (
             with(|request| request.reason = "x".repeat(501)),
             "501 characters",
         ),

@@ -237,6 +237,8 @@ async fn earlier_history_is_held_until_it_is_released() {
     assert!(first.contains("restored or rebuilt"), "{first}");
     fixture.done(&Action::Snapshot).await;
     assert_eq!(files().await, [(true, false), (false, false), (true, true)]);
+    // The size of the earlier history is not compared with those of the present one.
+    assert_eq!(fixture.settled().await.snapshots.sizes.len(), 2);
 
     let present = newest(&fixture).await.origin.unwrap().history;
     assert!(

@@ -18,7 +18,7 @@ pub enum RequestError {
     Refused,
     #[error("no connection within {} ms", .0.as_millis())]
     ConnectTimedOut(Duration),
-    #[error("no complete response within {} ms", .0.as_millis())]
+    #[error("timed out after {} ms", .0.as_millis())]
     TimedOut(Duration),
     #[error("host name not found in DNS")]
     NameNotFound,

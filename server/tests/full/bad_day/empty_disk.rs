@@ -53,7 +53,7 @@ async fn remove_as_advised(console: &Console, id: &str) -> String {
     let view = view.await;
     assert_eq!(
         issue(&view, "member-not-started", id).unwrap()["text"],
-        format!("{id} lost its data: remove it and add it again.")
+        format!("{id} lost its data.")
     );
     assert!(issue(&view, "member-fault", id).is_none(), "{view:#}");
     assert_ne!(view["verdict"], "ok");

@@ -172,7 +172,7 @@ async fn join_with_closed_raft_port_names_address() {
         cluster.members("n1").await.len() == 2
     };
     cluster.until("n2 has joined", 60, has_joined).await;
-    let unreached = format!("n2 has joined, but the leader has never reached it at {closed}.");
+    let unreached = format!("n2 has joined, and waits for the leader to reach it at {closed}.");
     until_waiting_for(&console, &id, &unreached).await;
 
     // The address is wrong, so end the wait and remove the member.

@@ -292,8 +292,8 @@ fn events_read_as_sentences() {
         ),
         (
             cleared(IssueCode::EvenVoters, "2 voters are no safer than 1."),
-            "An issue of demo ended after 5 min",
-            "“2 voters are no safer than 1”",
+            "No longer reported in demo: “2 voters are no safer than 1”",
+            "Lasted 5 min",
         ),
         (
             EventKind::QuorumRegained {

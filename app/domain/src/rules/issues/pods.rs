@@ -2,7 +2,8 @@
 
 use quorate_deployments::{Target, bind_former_volume, script, start_waiting_pod};
 use quorate_model::{
-    Answer, Goal, MachineAction, MachineTask, NextStep, PodIdentity, StatefulSet, TaskMember,
+    Answer, Goal, MachineAction, MachineTask, MemberState, NextStep, PodIdentity, StatefulSet,
+    TaskMember,
 };
 
 use crate::{
@@ -36,6 +37,10 @@ pub(super) fn bring_back(
             ));
         }
     }
+    let emptied = down
+        .iter()
+        .filter(|member| member.state == MemberState::NotStarted);
+    steps.extend(emptied.filter_map(|member| restore_data(status, set, member)));
     steps
 }
 

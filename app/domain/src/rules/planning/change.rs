@@ -460,7 +460,7 @@ fn is_unreached(view: &ClusterView, member: &MemberView) -> bool {
 }
 
 fn unreached(member: &MemberView) -> String {
-    text::joined_but_unreached(member.label(), &member.address)
+    text::joined_but_unreached(member.label(), &member.address, member.is_lost)
 }
 
 fn require_reliable_view(view: &ClusterView) -> Result<(), String> {

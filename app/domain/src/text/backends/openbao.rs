@@ -20,7 +20,10 @@ pub(super) struct Openbao {
 
 impl super::BackendTexts for Openbao {
     fn address_hint(&self) -> (&'static str, &'static str) {
-        ("Its API address.", "https://10.20.0.4:8200")
+        (
+            "The URL of the new node, as in its api_addr.",
+            "https://10.20.0.4:8200",
+        )
     }
 
     fn request(&self, view: &ClusterView, action: &Action) -> Option<String> {

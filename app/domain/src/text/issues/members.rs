@@ -192,10 +192,7 @@ pub fn member_not_started(name: &str, next_steps: Vec<NextStep>) -> Statement {
 
 #[must_use]
 pub fn member_lost_data(name: &str, next_steps: Vec<NextStep>) -> Statement {
-    Statement::new(
-        format!("{name} lost its data: remove it and add it again."),
-        next_steps,
-    )
+    Statement::new(format!("{name} lost its data."), next_steps)
 }
 
 /// `why`: the response of all these members.

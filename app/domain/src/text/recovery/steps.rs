@@ -93,7 +93,7 @@ pub(crate) fn machine_step(
 }
 
 fn manual_step(step: Step, task: &MachineTask, facts: &RecoveryFacts<'_>) -> (String, String) {
-    let name = &task.member.name;
+    let name = task.member.label();
     match step {
         Step::Check => (
             format!("Check the machine of {name}"),
@@ -151,7 +151,7 @@ fn retire_step(task: &MachineTask, role: Role, facts: &RecoveryFacts<'_>) -> (St
     };
     let host = &task.member.host;
     (
-        format!("Make sure that {} stays off", task.member.name),
+        format!("Make sure that {} stays off", task.member.label()),
         format!(
             "If {host} is gone for good, there is nothing to run. Otherwise run this there{until}. {danger}"
         ),
@@ -159,7 +159,7 @@ fn retire_step(task: &MachineTask, role: Role, facts: &RecoveryFacts<'_>) -> (St
 }
 
 fn rewrite_step(task: &MachineTask, facts: &RecoveryFacts<'_>) -> (String, String) {
-    let name = &task.member.name;
+    let name = task.member.label();
     let (text, detail) = match &task.action {
         MachineAction::Rebuild {
             snapshot, peers, ..
@@ -170,7 +170,9 @@ fn rewrite_step(task: &MachineTask, facts: &RecoveryFacts<'_>) -> (String, Strin
                 facts.version.unwrap_or("in the same version")
             );
             if peers.len() > 1 {
-                detail.push_str(" Take the scripts of all machines from this plan, because another plan has another token.");
+                detail.push_str(
+                    " Use the scripts of this plan on all machines: they share one cluster token.",
+                );
                 if !facts.is_built_in() {
                     detail.push_str(" The start may not return until a majority runs: go on with the next machine meanwhile.");
                 }

@@ -76,7 +76,7 @@ pub(crate) fn offer_snapshot(ended: &Plan, id: String) -> NextStep {
 }
 
 pub(crate) fn offer_script(task: &MachineTask, script: &Script) -> NextStep {
-    let name = &task.member.name;
+    let name = task.member.label();
     let purpose = match task.action {
         MachineAction::Start => format!("start {name} again"),
         _ => format!("give {name} its data back"),

@@ -4,13 +4,14 @@ use quorate_model::{AccessRole, IssueCode, PolicyState, PolicyStatus};
 
 use super::{graph, part, table};
 use crate::{
-    pages::cluster::{policy::policy, topology::Drawing},
+    pages::cluster::{notices::notices, topology::Drawing},
     rendered::assert_contains,
     sample,
 };
 
 fn line(state: PolicyState, can_resume: bool, access_role: AccessRole) -> String {
     let mut view = sample::view();
+    view.issues.clear();
     view.policy = Some(PolicyStatus {
         state,
         sentence: "The policy wants <3> voters.".to_owned(),
@@ -18,7 +19,7 @@ fn line(state: PolicyState, can_resume: bool, access_role: AccessRole) -> String
         plan: (state == PolicyState::Proposed).then(|| "0193-p".to_owned()),
         can_resume,
     });
-    part(view, access_role, policy)
+    part(view, access_role, notices)
 }
 
 #[test]
@@ -31,8 +32,12 @@ fn policy_line_links_to_its_proposal() {
     ];
     let html = line(PolicyState::Proposed, false, AccessRole::Viewer);
     assert_contains(&html, &texts);
+    assert!(super::main_button(&html).contains("Review plan"));
+    for text in texts {
+        assert_eq!(html.matches(text).count(), 1, "{html}");
+    }
     assert!(!html.contains("<button"), "{html}");
-    assert!(!part(sample::view(), AccessRole::Admin, policy).contains("<form"));
+    assert!(!part(sample::view(), AccessRole::Admin, notices).contains("<form"));
 }
 
 #[test]

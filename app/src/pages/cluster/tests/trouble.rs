@@ -62,7 +62,7 @@ fn pages(view: &ClusterView, tone: &str) -> (String, String) {
 }
 
 fn banners(html: &str) -> usize {
-    html.matches("class=\"banner").count()
+    html.matches("class=\"banner ").count()
 }
 
 /// The sample without a leader: only the first two voters run. The issue is its first one.
@@ -119,7 +119,7 @@ fn plan_is_the_banner_of_an_amber_cluster() {
     view.plan = Some(replacement());
     let (page, _) = pages(&view, "tone-warn");
     assert_eq!(banners(&page), 1, "{page}");
-    assert_contains(&page, &["banner running", "issue tone-warn"]);
+    assert_contains(&page, &["banner tone-plain running", "issue tone-warn"]);
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn maintenance_is_one_neutral_banner() {
     let (banner, line) = both.split_once("<details").unwrap();
     assert_contains(
         banner,
-        &["banner maintenance tone-plain", "In maintenance: db-2."],
+        &["banner tone-plain maintenance", "In maintenance: db-2."],
     );
     assert_contains(line, &["Do not stop db-1 yet."]);
     assert_eq!((banners(&both), banners(&open(false))), (1, 0));

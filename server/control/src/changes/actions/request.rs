@@ -70,6 +70,12 @@ pub(crate) fn optional_reason(reason: &str) -> Result<Option<String>> {
     let is_too_long = reason.chars().count() > REASON_LONGEST;
     let reason = if is_too_long { reason } else { reason.trim() };
     escape::readable("reason", reason, REASON_LONGEST)?;
+    if matches!(reason, "…" | "...") {
+        return Err(ControlError::invalid(
+            "the reason is still the placeholder",
+            "Replace the dots with a short reason. It is saved in the audit log.",
+        ));
+    }
     Ok((!reason.is_empty()).then(|| reason.to_owned()))
 }
 

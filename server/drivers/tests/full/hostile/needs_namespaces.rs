@@ -212,7 +212,7 @@ async fn rejects_hostile_responses_within_200_mb() {
         let behaviors = [
             ("reports 12000 members", crowd(12_000), "12000 members"),
             ("never ends", Behavior::EndlessBody, "larger than"),
-            ("sends slowly", Behavior::SlowBytes, "within"),
+            ("sends slowly", Behavior::SlowBytes, "timed out"),
             ("redirects", redirect, "redirect"),
             ("sends large headers", Behavior::LargeHeaders, "larger than"),
         ];

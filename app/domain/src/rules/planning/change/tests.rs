@@ -364,7 +364,8 @@ fn unreached_new_member_has_joined_without_success() {
         assert!(step(&before).is_some_and(|text| text.contains("Unseal it now")));
         assert_eq!(step(&joined), None);
         let text = waits(&joined);
-        let expected = "n4 has joined, but the leader has never reached it at";
+        let expected = "n4 has joined, and waits for the leader to reach it at";
+        assert!(!text.contains("port"), "{text}");
         assert!(text.starts_with(expected), "{text}");
     }
 }

@@ -82,6 +82,7 @@ impl<'a> Draft<'a> {
             ..PlanStep::new(task, timeout_ms)
         };
         let label = match &who.id {
+            _ if who.name == who.address => PeerAddress::place_of(&who.address),
             Some(id) => id.label(&who.name, &who.address),
             None => who.name.as_str(),
         };
@@ -186,5 +187,13 @@ mod tests {
         assert_eq!(step.text, "Promote 10.0.0.4 to voter");
         // Commands get this one.
         assert_eq!(step.member.as_deref(), Some(ID));
+        let address = "https://db-15.example:2380".to_owned();
+        let new = Who {
+            name: address.clone(),
+            id: None,
+            address,
+        };
+        draft.push(Task::Promote, &new, None);
+        assert_eq!(draft.steps[1].text, "Promote db-15.example to voter");
     }
 }

@@ -382,9 +382,9 @@ impl Executor<'_> {
                     .started_at
                     .is_some_and(|at| self.now.since(at) > ARRIVES_WITHIN_MS);
                 let text = if is_late && member.lag.is_none() {
-                    text::joined_but_unreached(&member.name, &member.address)
+                    text::joined_but_unreached(member.label(), &member.address, is_late)
                 } else {
-                    text::waits_for_api_address(&member.name)
+                    text::waits_for_api_address(member.label())
                 };
                 Next::Wait(WaitReason::Progress(Some(text)))
             }

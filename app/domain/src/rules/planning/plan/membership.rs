@@ -251,7 +251,7 @@ impl Draft<'_> {
         if let Some(learner) = learner.filter(|_| rules.learners == Learners::OneAtATime) {
             return Err(refusal(
                 ReasonCode::LearnerLimit,
-                text::learner_in_the_way(self.view.backend(), &learner.name),
+                text::learner_in_the_way(self.view.backend(), learner.label()),
             ));
         }
         self.accept(super::executor::check_change(&self.view, &action), &quorum)?;

@@ -50,7 +50,7 @@ impl Draft<'_> {
 
     fn retire(&mut self, task: Task, id: &MemberId) -> Planned {
         if !self.view.member(id).is_some_and(|member| member.is_lost) {
-            return Err(invalid(text::failure_unconfirmed(self.view.name_of(id))));
+            return Err(invalid(text::failure_unconfirmed(self.view.label_of(id))));
         }
         self.change_role(task, id)?;
         if let Some(step) = self.steps.last_mut() {

@@ -9,7 +9,10 @@ use super::{
     super::{Subject, plan},
     *,
 };
-use crate::test_cluster::TestCluster;
+use crate::{
+    rules::{job::LikelyJob, urgency::notices, view::render},
+    test_cluster::TestCluster,
+};
 
 fn set() -> StatefulSet {
     StatefulSet {
@@ -143,5 +146,22 @@ fn goals_that_kubernetes_cannot_follow_are_refused() {
     ] {
         let checks = planned(cluster(&[0, 1, 2, 3, 4], dead), &goal).unwrap_err();
         assert!(checks[0].text.contains(reason), "{checks:?}");
+    }
+}
+
+#[test]
+fn banner_offers_released_volume_before_recovery() {
+    let cluster = cluster(&[0, 1, 2], Some(2))
+        .emptied("n2")
+        .poll()
+        .later(60_000)
+        .poll();
+    let mut state = cluster.state();
+    state.registration.hosts.deployment = Deployment::StatefulSet(set());
+    let shown = notices(&render(&state, cluster.at), None, false);
+    assert_eq!(shown.job, Some(LikelyJob::StartMembers));
+    for (at, issue) in shown.issues.iter().enumerate() {
+        let hint = issue.hint.clone().unwrap_or_default();
+        assert_eq!(hint.contains("released volume of bao-1"), at == 0, "{hint}");
     }
 }
