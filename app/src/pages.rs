@@ -14,6 +14,8 @@ pub mod fleet;
 pub mod groups;
 pub mod issues;
 pub mod lazy_pages;
+#[cfg(feature = "ssr")]
+pub mod login;
 pub mod not_found;
 #[cfg(feature = "ssr")]
 pub mod one_time_link;

@@ -23,6 +23,8 @@ pub mod first_cluster;
 pub mod fleet;
 pub mod groups;
 pub mod issues;
+#[cfg(feature = "ssr")]
+pub mod login;
 pub mod maintenance;
 #[cfg(feature = "ssr")]
 pub mod notifications;

@@ -22,7 +22,7 @@ mod snapshot;
 mod tokens;
 
 use clap::{Parser, Subcommand};
-use quorate_ctl::{CtlArgs, Exit, output};
+use quorate_ctl::{CtlArgs, Exit, LoginArgs, LogoutArgs, output};
 use quorate_domain::text::Platform;
 use rustix::fs::Mode;
 
@@ -70,6 +70,10 @@ enum Command {
     Snapshot(snapshot::SnapshotArgs),
     /// Print the steps that recover a cluster, without a server
     Recover(recover::RecoverArgs),
+    /// Sign in with your browser, so that `quorate ctl` acts as you for 12 hours
+    Login(LoginArgs),
+    /// End your login, here and on the server
+    Logout(LogoutArgs),
     /// Control clusters through the REST API of a running server
     Ctl(CtlArgs),
     /// Export, verify and manage the audit log
@@ -112,6 +116,8 @@ pub fn run() -> Exit {
         Command::Restore(restore) => restore.run(),
         Command::Snapshot(snapshot) => snapshot.run(),
         Command::Recover(recover) => recover.run(),
+        Command::Login(login) => wait_for(async { Ok(login.run().await) }),
+        Command::Logout(logout) => wait_for(async { Ok(logout.run().await) }),
         Command::Ctl(ctl) => wait_for(async { Ok(ctl.run().await) }),
         Command::Audit(audit) => audit.run(),
         Command::Completions(completions) => completions.run(),

@@ -39,6 +39,8 @@ pub struct AccountRow {
     pub grants: Vec<Grant>,
     pub disabled: bool,
     pub has_password: bool,
+    /// Its one-time link is an invitation.
+    pub is_invited: bool,
     pub created_at: Timestamp,
     pub last_sign_in: Option<Timestamp>,
 }
@@ -67,6 +69,8 @@ pub struct SessionRow {
     pub peer: Option<String>,
     pub user_agent: Option<String>,
     pub current: bool,
+    /// It belongs to `quorate login`.
+    pub is_login: bool,
 }
 
 /// A secret that is shown once: never stored and never part of server-rendered HTML.
@@ -149,6 +153,7 @@ mod rows {
     impl From<quorate_control::Account> for AccountRow {
         fn from(account: quorate_control::Account) -> Self {
             Self {
+                is_invited: account.is_invited(),
                 name: account.name,
                 grants: account.grants,
                 disabled: account.disabled,
@@ -185,6 +190,7 @@ mod rows {
                 peer: session.peer,
                 user_agent: session.user_agent,
                 current: session.current,
+                is_login: session.is_login,
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::{
     base::{change_path, cluster_path, path, plan_path, segment},
     components::{notice::warning, text_field::password_field},
     static_page::{Frame, page},
-    words::step_up as words,
+    words::{login, step_up as words},
 };
 
 /// Creates and uses passkeys.
@@ -48,6 +48,7 @@ fn asked(question: &StepUpPrompt<'_>) -> AnyView {
             Method::SignIn => Some(by_sign_in(&url, question.provider)),
         })
         .collect();
+    let terminal = question.asked.terminal.as_deref();
     let none = ways.is_empty();
     let problem = question.problem.map(words::problem);
     view! {
@@ -55,6 +56,7 @@ fn asked(question: &StepUpPrompt<'_>) -> AnyView {
         <p class="sign-in-sentence">{words::ABOUT} " " <strong>{action.summary()}</strong> "."</p>
         {steps(action)}
         {request_details(action)}
+        {terminal.map(|address| warning(&login::asked_by_terminal(address), login::STEP_UP_HINT))}
         {none.then(|| match question.asked.later {
             Some(from) => warning(words::NOT_YET, &words::not_yet(&from.in_words())),
             None => warning(words::NO_WAY, words::NO_WAY_HINT),
@@ -263,6 +265,7 @@ mod tests {
             protected_action: action(),
             methods: methods.to_vec(),
             later: None,
+            terminal: None,
         };
         question(
             &frame(),

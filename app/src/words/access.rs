@@ -255,6 +255,7 @@ pub const DAYS_DEFAULT: &str = "90";
 pub const DAYS_WRONG: &str = "Enter a number of days from 1 to 3650.";
 
 pub const SESSIONS_TABLE: &str = "Sessions; times are in UTC";
+pub const COMMAND_LINE: &str = "Command line (quorate login)";
 pub const THIS_SESSION: &str = "This session";
 pub const FROM: &str = "Device";
 pub const BEGAN: &str = "Signed in (UTC)";
@@ -268,6 +269,7 @@ pub fn end_session_of(account: &str) -> String {
 pub const NO_SESSIONS: &str = "No active sessions.";
 
 pub const LINK_ONCE: &str = "One-time sign-in link";
+pub const INVITATION_HINT: &str = "Copy the link now, it is not shown again. It works once, within 7 days. To revoke it, disable the account or create a new link.";
 pub const LINK_ONCE_HINT: &str =
     "Copy the link now, it is not shown again. It works once, within 15 minutes.";
 pub const TOKEN_ONCE: &str = "API token";

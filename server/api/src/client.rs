@@ -1,4 +1,4 @@
-//! A client for the [endpoints](crate::endpoints). It repeats no request by itself.
+//! A client for the [endpoints](crate::endpoints). It repeats a request only after a step-up.
 
 use std::{ops::Deref, time::Duration};
 
@@ -10,13 +10,15 @@ use url::Url;
 
 use crate::{
     content::{List, NoContent, OctetStream, RawContent},
-    endpoints::{ApiHeader, Endpoint},
+    endpoints::{ApiHeader, Endpoint, GetStepUp},
     input::{HasDryRun, Paged, printable},
+    login::StepUpResponse,
 };
 
 /// Longer than the server's own limit, so that its error arrives.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(70);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const STEP_UP_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
@@ -103,6 +105,7 @@ pub struct ApiClient {
     http: reqwest::Client,
     base: Url,
     token: Secret,
+    show_step_up: Option<fn(&str)>,
 }
 
 impl ApiClient {
@@ -125,14 +128,26 @@ impl ApiClient {
             .tls_certs_merge(authorities)
             .build()
             .map_err(ClientError::NotSent)?;
-        Ok(Self { http, base, token })
+        Ok(Self {
+            http,
+            base,
+            token,
+            show_step_up: None,
+        })
+    }
+
+    /// Makes a request that needs a step-up wait for it. `show` gets the URL that the person must open.
+    #[must_use]
+    pub fn with_step_up(mut self, show: fn(&str)) -> Self {
+        self.show_step_up = Some(show);
+        self
     }
 
     pub async fn get<E>(&self, endpoint: &E) -> Result<Received<E::Response>, ClientError>
     where
         E: Endpoint<Body = NoContent, Response: DeserializeOwned>,
     {
-        receive(self.request(endpoint)?).await
+        self.receive(self.request(endpoint)?).await
     }
 
     pub async fn get_with<E>(
@@ -143,7 +158,7 @@ impl ApiClient {
     where
         E: Endpoint<Body = NoContent, Response: DeserializeOwned>,
     {
-        receive(self.request(endpoint)?.query(query)).await
+        self.receive(self.request(endpoint)?.query(query)).await
     }
 
     /// All pages of a list as one.
@@ -159,7 +174,10 @@ impl ApiClient {
         let mut items = Vec::new();
         let mut next = Some(query.clone());
         while let Some(query) = next {
-            let page: List<Value> = receive(self.request(endpoint)?.query(&query)).await?.value;
+            let page: List<Value> = self
+                .receive(self.request(endpoint)?.query(&query))
+                .await?
+                .value;
             next = page
                 .next
                 .filter(|_| !page.items.is_empty())
@@ -177,7 +195,7 @@ impl ApiClient {
     where
         E: Endpoint<Body: Serialize, Response: DeserializeOwned>,
     {
-        receive(self.request_with(endpoint, body)?).await
+        self.receive(self.request_with(endpoint, body)?).await
     }
 
     /// The server carries out only the first request with this key, so it is safe to repeat.
@@ -191,7 +209,7 @@ impl ApiClient {
         E: Endpoint<Body: Serialize, Response: DeserializeOwned>,
     {
         debug_assert!(E::HEADERS.contains(&ApiHeader::IdempotencyKey));
-        receive(
+        self.receive(
             self.request_with(endpoint, body)?
                 .header(ApiHeader::IdempotencyKey.name(), key),
         )
@@ -207,7 +225,8 @@ impl ApiClient {
     where
         E: Endpoint<Body: Serialize + HasDryRun, DryRun: DeserializeOwned>,
     {
-        receive(self.request_with(endpoint, &body.as_dry_run())?).await
+        self.receive(self.request_with(endpoint, &body.as_dry_run())?)
+            .await
     }
 
     /// Starts a download or a stream, without a time limit.
@@ -215,7 +234,7 @@ impl ApiClient {
     where
         E: Endpoint<Body = NoContent, Response: RawContent>,
     {
-        send(self.request(endpoint)?.query(query)).await
+        self.send(self.request(endpoint)?.query(query)).await
     }
 
     /// Sends a file, without a time limit.
@@ -234,7 +253,7 @@ impl ApiClient {
         if let Some(length) = length {
             request = request.header("content-length", length);
         }
-        send(request.body(content)).await.map(drop)
+        self.send(request.body(content)).await.map(drop)
     }
 
     fn request<E: Endpoint>(&self, endpoint: &E) -> Result<RequestBuilder, ClientError> {
@@ -249,10 +268,51 @@ impl ApiClient {
                 .map_err(|()| ClientError::InvalidUrl)?
                 .push(&segment);
         }
-        Ok(self
-            .http
-            .request(E::METHOD, url)
-            .bearer_auth(self.token.reveal()))
+        let request = self.http.request(E::METHOD, url);
+        Ok(if E::IS_PUBLIC {
+            request
+        } else {
+            request.bearer_auth(self.token.reveal())
+        })
+    }
+
+    async fn receive<T: DeserializeOwned>(
+        &self,
+        request: RequestBuilder,
+    ) -> Result<Received<T>, ClientError> {
+        read(self.send(request.timeout(REQUEST_TIMEOUT)).await?).await
+    }
+
+    async fn send(&self, request: RequestBuilder) -> Result<Response, ClientError> {
+        let copy = request.try_clone();
+        let problem = match send_once(request).await {
+            Err(ClientError::Problem(problem)) => problem,
+            other => return other,
+        };
+        // If the wait fails, the refusal is the result: it is certain that nothing was done.
+        if let (Some(id), Some(show), Some(copy)) =
+            (problem.step_up.clone(), self.show_step_up, copy)
+            && Box::pin(self.wait_for_step_up(id, show)).await.is_ok()
+        {
+            return send_once(copy).await;
+        }
+        Err(ClientError::Problem(problem))
+    }
+
+    async fn wait_for_step_up(&self, id: String, show: fn(&str)) -> Result<(), ClientError> {
+        let endpoint = GetStepUp { id };
+        let mut show = Some(show);
+        loop {
+            let request = self.request(&endpoint)?.timeout(REQUEST_TIMEOUT);
+            let step_up: StepUpResponse = read(send_once(request).await?).await?.value;
+            if !step_up.is_pending {
+                return Ok(());
+            }
+            if let Some(show) = show.take() {
+                show(&step_up.url);
+            }
+            tokio::time::sleep(STEP_UP_INTERVAL).await;
+        }
     }
 
     /// Leaves out the fields that are not set, because an older server refuses those that it does not know.
@@ -269,7 +329,7 @@ impl ApiClient {
     }
 }
 
-async fn send(request: RequestBuilder) -> Result<Response, ClientError> {
+async fn send_once(request: RequestBuilder) -> Result<Response, ClientError> {
     let response = request.send().await.map_err(|error| {
         if error.is_connect() || error.is_builder() {
             ClientError::NotSent(error)
@@ -287,8 +347,7 @@ async fn send(request: RequestBuilder) -> Result<Response, ClientError> {
         .map_or(ClientError::NotQuorate(status), ClientError::Problem))
 }
 
-async fn receive<T: DeserializeOwned>(request: RequestBuilder) -> Result<Received<T>, ClientError> {
-    let response = send(request.timeout(REQUEST_TIMEOUT)).await?;
+async fn read<T: DeserializeOwned>(response: Response) -> Result<Received<T>, ClientError> {
     let status = response.status();
     let body = response.bytes().await.map_err(ClientError::Incomplete)?;
     Received::from_json(serde_json::from_slice(&body).map_err(|_| ClientError::NotQuorate(status))?)

@@ -16,13 +16,13 @@ use crate::{
     AcceptedChange, AcknowledgeRequest, AdmissionQuery, AdmissionReviewRequest,
     AdmissionReviewResponse, ByClusterQuery, ChangeResponse, ClaimPlanRequest, ClusterItem,
     ClusterResponse, ConfirmPlanRequest, Content, DecisionRequest, DeploymentResponse,
-    EndMaintenanceRequest, ExportAuditRequest, ExportContent, IssueItem, List, ListActivityQuery,
-    ListAuditQuery, ListClustersQuery, ListGroupsQuery, ListMaintenanceQuery, ListPlansQuery,
-    MaintenanceResponse, NoContent, NoQuery, OctetStream, OneGroupQuery, PlainText, PlanResponse,
-    PreviewChangeRequest, ReasonRequest, ReleaseSnapshotsRequest, ReportTaskRequest,
-    RestoreTestReport, RunScheduleRequest, SaveInstallationsRequest, SchedulePause,
-    ServerSentEvents, SnapshotResponse, StartMaintenanceRequest, SubmitChangeRequest,
-    SubmitPlanRequest,
+    EmptyRequest, EndMaintenanceRequest, ExportAuditRequest, ExportContent, IssueItem, List,
+    ListActivityQuery, ListAuditQuery, ListClustersQuery, ListGroupsQuery, ListMaintenanceQuery,
+    ListPlansQuery, LoginResponse, MaintenanceResponse, NoContent, NoQuery, OctetStream,
+    OneGroupQuery, PlainText, PlanResponse, PollLoginRequest, PreviewChangeRequest, ReasonRequest,
+    ReleaseSnapshotsRequest, ReportTaskRequest, RestoreTestReport, RunScheduleRequest,
+    SaveInstallationsRequest, SchedulePause, ServerSentEvents, SnapshotResponse,
+    StartMaintenanceRequest, StartedLogin, StepUpResponse, SubmitChangeRequest, SubmitPlanRequest,
 };
 
 /// One method of one path.
@@ -34,6 +34,8 @@ pub trait Endpoint: DeserializeOwned + Send + Sync + 'static {
     /// With `{field}` in place of each field of this type.
     const PATH: &str;
     const HEADERS: &[ApiHeader];
+    /// Whether it needs no token.
+    const IS_PUBLIC: bool = false;
     /// The status of `Response`.
     const STATUS: StatusCode;
     /// The statuses of its problems, in addition to those that any request can get.
@@ -89,6 +91,7 @@ macro_rules! endpoints {
     ($(
         $(#[doc = $doc:literal])+
         $name:ident $({ $($field:ident: $type:ty),+ })?: $method:ident $path:literal {
+            $(is_public: $is_public:literal,)?
             $(query: $query:ty,)?
             $(body: $body:ty,)?
             $(headers: [$($header:ident),+],)?
@@ -108,6 +111,7 @@ macro_rules! endpoints {
                 const METHOD: Method = Method::$method;
                 const PATH: &str = $path;
                 const HEADERS: &[ApiHeader] = &[$($(ApiHeader::$header),+)?];
+                $(const IS_PUBLIC: bool = $is_public;)?
                 const STATUS: StatusCode = StatusCode::$status;
                 const ERRORS: &[u16] = &[$($($error),+)?];
 
@@ -501,6 +505,34 @@ endpoints! {
         body: ReasonRequest,
         response: OK SchedulePause,
         errors: [403, 404, 503],
+    }
+
+    /// Start a login for a person. It follows the device flow of RFC 8628, with the JSON of this API.
+    StartLogin: POST "/login" {
+        is_public: true,
+        body: EmptyRequest,
+        response: OK StartedLogin,
+    }
+
+    /// Ask whether the person has approved a login. Only one response has the token. A used or unknown
+    /// code is `expired`.
+    PollLogin: POST "/login/token" {
+        is_public: true,
+        body: PollLoginRequest,
+        response: OK LoginResponse,
+    }
+
+    /// State of an identity confirmation. A login gets its ID as `step_up` of the problem
+    /// `step-up-needed`. Once it is no longer pending, repeat the same request within a minute.
+    GetStepUp { id: String }: GET "/login/step-up/{id}" {
+        response: OK StepUpResponse,
+    }
+
+    /// End the login whose token sends this request.
+    EndLogin: POST "/logout" {
+        body: EmptyRequest,
+        response: OK LoginResponse,
+        errors: [409],
     }
 
     /// List audit entries, oldest first.

@@ -16,6 +16,7 @@ mod deployments;
 pub mod endpoints;
 mod input;
 mod kubernetes;
+mod login;
 mod maintenance;
 pub mod openapi;
 mod plans;
@@ -23,5 +24,5 @@ mod snapshots;
 
 pub use self::{
     audit::*, changes::*, clusters::*, content::*, deployments::*, input::*, kubernetes::*,
-    maintenance::*, plans::*, snapshots::*,
+    login::*, maintenance::*, plans::*, snapshots::*,
 };

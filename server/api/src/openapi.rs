@@ -109,6 +109,9 @@ impl EndpointVisitor for Description {
             operation["summary"] = json!(text.trim_end_matches('.'));
         }
 
+        if E::IS_PUBLIC {
+            operation["security"] = json!([]);
+        }
         let mut errors = [E::ERRORS, &[401]].concat();
         if let Some(content) = E::Body::describe(&mut self.schemas) {
             let is_json = content.get("application/json").is_some();

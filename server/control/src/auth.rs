@@ -8,6 +8,7 @@ pub(crate) mod accounts;
 pub(crate) mod break_glass;
 pub(crate) mod data;
 pub(crate) mod external_users;
+pub(crate) mod logins;
 pub(crate) mod passwords;
 mod restored;
 pub(crate) mod role_mapping;

@@ -60,6 +60,13 @@ mod tests {
         );
     }
 
+    /// It is a value in `session_data`, too.
+    #[test]
+    fn login_owner_matches_its_samples() {
+        let package = env!("CARGO_MANIFEST_DIR");
+        assert_round_trip::<crate::auth::logins::LoginOwner>(package, "login_owner", 1);
+    }
+
     /// They have their version in the text that is signed.
     #[test]
     fn manifests_match_their_samples() {

@@ -143,9 +143,15 @@ mod tests {
     async fn deletes_only_expired_rows() {
         let (directory, database) = filled().await;
         let control = Control::offline(directory.path().to_owned()).await.unwrap();
+        let idle_login = r#"INSERT INTO sessions (hash, data, created_at, last_seen, expires_at)
+            VALUES ('login-idle', '{"version":1,"data":{}}', 1, 1, 4102444800000)"#;
+        Part::Store.execute(directory.path(), idle_login).await;
         delete_expired(&control, &control.core.log.deletion_permit().await.unwrap()).await;
         assert_eq!(column(&database, "links", "hash").await, ["new"]);
-        assert_eq!(column(&database, "sessions", "hash").await, ["new"]);
+        assert_eq!(
+            column(&database, "sessions", "hash").await,
+            ["login-idle", "new"]
+        );
         assert_eq!(column(&database, "external_users", "person").await, ["new"]);
     }
 

@@ -44,6 +44,7 @@ pub use auth::{
     data::{Account, BreakGlassSignIn, Session, SessionRecord, Token},
     everywhere,
     external_users::{ProviderSignOut, SIGNED_ON},
+    logins::{LOGIN_CODE_LIFE, LOGIN_LIFE, LoginCodes, LoginProgress, LoginRequest},
     role_mapping::{GroupOrUser, RoleMapping},
     sessions::{SessionRotation, Sessions},
     sign_in::SignIn,

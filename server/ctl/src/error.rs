@@ -61,7 +61,7 @@ impl CtlError {
                 output::print_error(if text.contains("UnknownIssuer") {
                     "quorate: set QUORATE_CA_FILE to the certificate of the authority that signed the server's certificate"
                 } else {
-                    "quorate: check that the server is running and that QUORATE_URL is its URL"
+                    "quorate: check that the server is running at this URL; `quorate login URL` or QUORATE_URL selects another"
                 });
             }
             Self::Unfinished { text, command } => {
@@ -179,7 +179,7 @@ fn not_quorate(status: StatusCode) -> CtlError {
     CtlError::Ended(
         Exit::Failed,
         format!(
-            "the response (status {}) is not from Quorate; check QUORATE_URL",
+            "the response (status {}) is not from Quorate; check QUORATE_URL or the URL of `quorate login`, and that a sign-on proxy lets /api/v1/ pass",
             status.as_u16()
         ),
     )

@@ -9,6 +9,7 @@ mod command;
 mod connection;
 mod error;
 mod exit;
+mod login;
 mod maintenance;
 mod member_command;
 pub mod output;
@@ -17,6 +18,7 @@ mod policy;
 mod preview;
 mod reboot;
 mod runner;
+mod saved_logins;
 mod schedules;
 mod show;
 pub mod signals;
@@ -29,6 +31,7 @@ pub use self::{
     connection::ServerArgs,
     error::CtlError,
     exit::Exit,
+    login::{LoginArgs, LogoutArgs},
     plans::{
         display::{print_recovery_options, print_runbook},
         recovery::RecoveryArgs,

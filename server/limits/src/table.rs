@@ -295,6 +295,24 @@ pub static SIGN_IN_ADDRESSES: Limit = Limit::new(
     "The half with the fewest wrong passwords is deleted.",
 );
 
+/// Codes of `quorate login` that wait for a person. Anybody can request one.
+pub static LOGIN_CODES: Limit = Limit::new(
+    "login-codes",
+    4_096,
+    "open codes of `quorate login`",
+    None,
+    "The address with the most codes loses its oldest one.",
+);
+
+/// Wrong codes of `quorate login` that signed-in people have typed.
+pub static LOGIN_TRIES: Limit = Limit::new(
+    "login-tries",
+    100,
+    "wrong login codes in 10 minutes",
+    per(Holder::Person, 5),
+    "People who have typed a wrong code must wait until the 10 minutes are over.",
+);
+
 /// Audit entries for rejected requests and failed sign-ins. Unauthenticated requests share by network
 /// address.
 pub static REFUSALS: Limit = Limit::new(
@@ -348,6 +366,8 @@ pub static ALL: &[&Limit] = &[
     &SIGN_IN_TRIES,
     &SIGN_IN_ADDRESSES,
     &SIGN_INS,
+    &LOGIN_CODES,
+    &LOGIN_TRIES,
     &REFUSALS,
     &DISK_RESERVE,
 ];

@@ -29,12 +29,12 @@ enum UserCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Disable an account and end its sessions
+    /// Disable an account and end its sessions and links
     Disable {
         /// Name of the account
         name: String,
     },
-    /// Create a new one-time sign-in link for an account
+    /// Create a new one-time sign-in link for an account, and revoke the earlier one
     Link {
         /// Name of the account
         name: String,
@@ -60,12 +60,14 @@ impl UserCommand {
                     .create(operator, &name, roles.grants())
                     .await?;
                 output::print(format!("{}: {}", account.name, grants(&account.grants)));
-                print_link(&instance.link(link.reveal()));
+                print_link(&instance.link(link.reveal()), account.is_invited());
             }
             UserCommand::Link { name } => {
                 instance.require_accounts()?;
                 let link = control.accounts.create_link(operator, &name, None).await?;
-                print_link(&instance.link(link.reveal()));
+                let account = control.accounts.of_link(&link).await?;
+                let is_invitation = account.is_some_and(|account| account.is_invited());
+                print_link(&instance.link(link.reveal()), is_invitation);
             }
             UserCommand::Disable { name } => {
                 control.accounts.disable(operator, &name).await?;
@@ -85,8 +87,13 @@ impl UserCommand {
 }
 
 /// The link is the last line, for scripts.
-fn print_link(link: &str) {
-    output::print("Sign-in link. It works once, within 15 minutes:");
+fn print_link(link: &str, is_invitation: bool) {
+    let life = if is_invitation {
+        "7 days"
+    } else {
+        "15 minutes"
+    };
+    output::print(format!("Sign-in link. It works once, within {life}:"));
     output::print(link);
 }
 

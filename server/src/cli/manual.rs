@@ -15,7 +15,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// The end of `quorate --help`, and of its manual page.
 pub const CONVENTIONS: &str = "\
-`quorate ctl` connects to the server at QUORATE_URL with the API token in QUORATE_TOKEN.
+`quorate ctl` uses your last `quorate login`. Scripts set QUORATE_URL and QUORATE_TOKEN, which win over it.
 
 Output has colour on a terminal. NO_COLOR=1 turns it off, and CLICOLOR_FORCE=1 keeps it in a pipe.
 

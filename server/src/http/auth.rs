@@ -4,6 +4,7 @@
 pub(super) mod authentication;
 pub(crate) mod break_glass;
 pub(super) mod cookies;
+pub(super) mod login;
 pub(super) mod oidc_sign_in;
 pub mod sessions;
 pub(super) mod sign_in;

@@ -8,6 +8,7 @@ mod clusters;
 mod deployments;
 mod events;
 mod eviction;
+mod login;
 mod maintenance;
 mod plans;
 mod policies;
@@ -31,6 +32,11 @@ use crate::http::{
     route::{self, Route},
     state::Console,
 };
+
+/// Below `/api/v1` too, because sign-on proxies let only these paths pass without a session.
+fn public_routes() -> Vec<Route> {
+    vec![route(login::start), route(login::poll)]
+}
 
 /// The type of each handler determines its method and its path.
 fn authenticated_routes() -> Vec<Route> {
@@ -59,6 +65,8 @@ fn authenticated_routes() -> Vec<Route> {
         route(clusters::list_activity),
         route(events::stream),
         route(eviction::review),
+        route(login::step_up),
+        route(login::end),
         route(maintenance::list_hosts),
         route(maintenance::start),
         route(maintenance::end),
@@ -104,6 +112,7 @@ fn authenticated_routes() -> Vec<Route> {
 pub fn listed() -> Vec<(&'static str, &'static str)> {
     authenticated_routes()
         .iter()
+        .chain(&public_routes())
         .map(Route::name)
         .chain([("GET", openapi::PATH)])
         .collect()
@@ -114,7 +123,7 @@ pub fn routes(console: &Console) -> Router<Console> {
     let guarded = route::router_of(authenticated_routes())
         .fallback(not_found)
         .layer(from_fn_with_state(console.clone(), bearer::authenticate));
-    Router::new()
+    route::router_of(public_routes())
         .route(openapi::PATH, get(description))
         .merge(guarded)
         .method_not_allowed_fallback(async || StatusCode::METHOD_NOT_ALLOWED)

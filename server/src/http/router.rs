@@ -19,7 +19,7 @@ use tower_http::compression::{
 
 use crate::http::{
     assets, audit_files,
-    auth::{authentication, break_glass, oidc_sign_in, sessions, sign_in, step_up},
+    auth::{authentication, break_glass, login, oidc_sign_in, sessions, sign_in, step_up},
     downloads,
     forms::{acknowledgement, buttons, erasure, recovery},
     guards::{cross_site, headers, inactive, oversize, problems, request},
@@ -62,6 +62,8 @@ fn session_routes() -> Vec<Route> {
         Route::get("/sign-in/callback", get(oidc_sign_in::callback)),
         Route::get("/sign-in", get(pages::page)),
         Route::post("/sign-in", post(sign_in::by_password)),
+        Route::get(login::PATH, get(login::page)),
+        Route::post(login::PATH, post(login::by_form)),
         Route::get("/step-up/{id}", get(step_up::page)),
         Route::post("/step-up/{id}", post(step_up::answer)),
         Route::get("/step-up/{id}/sign-in", get(oidc_sign_in::begin_step_up)),

@@ -136,6 +136,11 @@ impl Console {
         u64::try_from(self.control.now().unix_ms() / 1_000).unwrap_or(0)
     }
 
+    /// The URL at which browsers open this path.
+    pub fn url(&self, path: &str) -> String {
+        format!("{}{}", self.origin, self.path(path))
+    }
+
     /// A path below the base, for redirects.
     pub fn path(&self, to: &str) -> String {
         self.base.path(to)

@@ -185,6 +185,8 @@ pub async fn of(
         ("POST", "/sign-out" | "/sign-in/link/{secret}" | "/sign-in/break-glass/{secret}") => {
             return form(path, "");
         }
+        ("POST", "/device") => return form(path, "code=AAAA-AAAA"),
+        ("POST", "/api/v1/login/token") => Some(json!({ "device_code": "none" })),
         ("POST", "/password") => return form(path, "new=correct-horse-battery-staple"),
         ("POST", "/api/v1/clusters/{name}/preview") => Some(promote),
         ("POST", "/api/v1/clusters/{name}/changes") => Some(

@@ -57,10 +57,15 @@ fn row(index: usize, account: &AccountRow, me: &str, runner: ActionRunner) -> [A
 fn actions(index: usize, account: &AccountRow, me: &str, runner: ActionRunner) -> AnyView {
     let others = (account.name != me).then(|| {
         let name = account.name.clone();
+        let hint = if account.is_invited {
+            words::INVITATION_HINT
+        } else {
+            words::LINK_ONCE_HINT
+        };
         let link = Callback::new(move |()| {
             let name = name.clone();
             let call = async move { account_link(name).await.map(absolute_url) };
-            runner.perform_for_secret(words::LINK_ONCE, words::LINK_ONCE_HINT, call);
+            runner.perform_for_secret(words::LINK_ONCE, hint, call);
         });
         view! {
             {row_button(words::NEW_LINK, words::new_link_for(&account.name), link)}
@@ -117,7 +122,7 @@ fn new_account(runner: ActionRunner) -> AnyView {
         let name = required_name(name)?;
         let grants = input.grants()?;
         let call = async move { account_create(name, grants).await.map(absolute_url) };
-        runner.perform_for_secret(words::LINK_ONCE, words::LINK_ONCE_HINT, call);
+        runner.perform_for_secret(words::LINK_ONCE, words::INVITATION_HINT, call);
         Ok(())
     };
     let fields = view! {

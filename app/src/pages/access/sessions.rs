@@ -39,7 +39,11 @@ fn row(session: &SessionRow, runner: ActionRunner) -> [AnyView; 6] {
         .current
         .then(|| view! { <Tag tone=Tone::Ok text=words::THIS_SESSION/> });
     let peer = session.peer.clone().unwrap_or_else(|| NOTHING.to_owned());
-    let device = session.user_agent.as_deref().map(device::name);
+    let device = if session.is_login {
+        Some(words::COMMAND_LINE.to_owned())
+    } else {
+        session.user_agent.as_deref().map(device::name)
+    };
     // The user's own session ends by signing out.
     let end = (!session.current).then(|| end(session, runner));
     [

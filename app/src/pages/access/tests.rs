@@ -23,6 +23,7 @@ fn access(administration: Option<Administration>) -> AccessPageData {
 
 fn session(account: &str, current: bool) -> SessionRow {
     SessionRow {
+        is_login: false,
         hash: "9f86d081".to_owned(),
         account: account.to_owned(),
         created_at: at(0),
@@ -39,6 +40,7 @@ fn administration() -> Administration {
         name: name.to_owned(),
         grants: vec![Grant::everywhere(AccessRole::Viewer)],
         disabled,
+        is_invited: false,
         has_password: true,
         created_at: at(0),
         last_sign_in: None,

@@ -15,6 +15,7 @@ use quorate_model::{
 
 use super::{
     Scope,
+    logins::is_login,
     store::{AccountTable, ExternalUserTable, TokenTable},
 };
 use crate::{ControlError, Core, Operator, Result, RoleMapping, Session, Sessions, wording};
@@ -297,6 +298,7 @@ impl Access {
                     last_seen: stored.last_seen,
                     expires_at: self.sessions.ends_at(&stored),
                     current: operator.session.as_deref() == Some(stored.hash.as_str()),
+                    is_login: is_login(&stored.hash),
                     hash: stored.hash,
                     peer: stored.record.peer,
                     user_agent: stored.record.user_agent,

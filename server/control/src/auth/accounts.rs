@@ -52,7 +52,7 @@ impl Accounts {
         Ok(accounts.into_iter().map(|stored| stored.account).collect())
     }
 
-    /// New account without password, and its one-time link secret (15 minutes, single use).
+    /// New account without password, and the secret of its invitation.
     ///
     /// # Errors
     /// `NotAllowed`, `Invalid` (name taken or not a name, no such role), `AuditUnavailable`.
@@ -349,7 +349,7 @@ impl Accounts {
             .recorded(draft, async move {
                 let table = &service.link_table;
                 let account = stored.account;
-                let made = table.replace(&account.id, &hash, made_by.as_deref(), now);
+                let made = table.replace(&account, &hash, made_by.as_deref(), now);
                 if made.await? {
                     Ok(())
                 } else {

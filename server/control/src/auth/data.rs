@@ -19,6 +19,15 @@ pub struct Account {
     pub last_sign_in: Option<Timestamp>,
 }
 
+impl Account {
+    /// Whether its one-time link is an invitation, which lasts for days. Any other link takes over an
+    /// account that is in use.
+    #[must_use]
+    pub const fn is_invited(&self) -> bool {
+        self.last_sign_in.is_none() && !self.has_password
+    }
+}
+
 /// An API token, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Token {
@@ -46,6 +55,8 @@ pub struct Session {
     pub peer: Option<String>,
     pub user_agent: Option<String>,
     pub current: bool,
+    /// Whether it belongs to `quorate login`.
+    pub is_login: bool,
 }
 
 /// A stored session.

@@ -12,8 +12,11 @@ use tokio::{
     time::Instant,
 };
 
-use super::store::{SessionTable, StoredSession};
-use crate::{ControlError, Core, Result, SessionRecord, milliseconds};
+use super::{
+    logins::is_login,
+    store::{SessionTable, StoredSession},
+};
+use crate::{ControlError, Core, LOGIN_LIFE, Result, SessionRecord, milliseconds};
 
 /// Precision of "last seen" in milliseconds: not every read may cause a write.
 const USE_NOTED_EVERY_MS: u64 = 30_000;
@@ -24,7 +27,7 @@ pub struct Sessions {
     pub(crate) core: Arc<Core>,
     pub(crate) table: SessionTable,
     pub(crate) rotations: Arc<Rotations>,
-    /// Idle and absolute lifetime of a session.
+    /// Idle and absolute lifetime of a session in a browser.
     pub(crate) idle: Duration,
     pub(crate) absolute: Duration,
 }
@@ -74,9 +77,11 @@ impl Sessions {
                 tracing::warn!(%error, "cannot update the last use of a session");
             }
         }
-        let mut record = stored.record;
-        record.expires_at = record.expires_at.min(self.absolute_end(stored.created_at));
-        Ok(Some(record))
+        let expires_at = self.absolute_end(&stored);
+        Ok(Some(SessionRecord {
+            expires_at,
+            ..stored.record
+        }))
     }
 
     /// Whether the session is still valid; does not count as a use.
@@ -160,10 +165,7 @@ impl Sessions {
     /// When the session expires regardless of its use; `None` if there is none.
     pub(crate) async fn expires_at(&self, hash: &str) -> Result<Option<Timestamp>> {
         let found = self.table.by_hash(hash).await?;
-        Ok(found.map(|stored| {
-            let absolute = self.absolute_end(stored.created_at);
-            absolute.min(stored.record.expires_at)
-        }))
+        Ok(found.map(|stored| self.absolute_end(&stored)))
     }
 
     /// Whether this account has a valid session.
@@ -187,13 +189,21 @@ impl Sessions {
     }
 
     pub(super) fn ends_at(&self, stored: &StoredSession) -> Timestamp {
+        if is_login(&stored.hash) {
+            return self.absolute_end(stored);
+        }
         let idle = stored.last_seen.plus_ms(milliseconds(self.idle));
-        idle.min(self.absolute_end(stored.created_at))
-            .min(stored.record.expires_at)
+        idle.min(self.absolute_end(stored))
     }
 
-    fn absolute_end(&self, created_at: Timestamp) -> Timestamp {
-        created_at.plus_ms(milliseconds(self.absolute))
+    fn absolute_end(&self, stored: &StoredSession) -> Timestamp {
+        let life = if is_login(&stored.hash) {
+            LOGIN_LIFE
+        } else {
+            self.absolute
+        };
+        let end = stored.created_at.plus_ms(milliseconds(life));
+        end.min(stored.record.expires_at)
     }
 }
 

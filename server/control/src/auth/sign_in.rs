@@ -19,6 +19,7 @@ use ring::hmac;
 
 use super::{
     data::{BreakGlassSignIn, NAME_LONGEST, check_name},
+    logins::PendingLogins,
     passwords,
     passwords::{PasswordCaller, PasswordCheck, Passwords},
     store::{AccountTable, BreakGlassTable, LinkTable, PasskeyTable, StoredAccount},
@@ -43,6 +44,7 @@ pub struct SignIn {
     pub(crate) passwords: Arc<Passwords>,
     pub(crate) throttle: Arc<SignInThrottle>,
     pub(crate) sign_ins: Arc<SignInCount>,
+    pub(crate) logins: Arc<Mutex<PendingLogins>>,
     /// The cached break-glass notice.
     pub(crate) emergency: Arc<BreakGlassCache>,
     pub(crate) account_table: AccountTable,

@@ -17,7 +17,10 @@ use quorate_model::{
 };
 use serde_json::json;
 
-use super::store::{LinkTable, PasskeyTable, StoredAccount};
+use super::{
+    logins::is_login,
+    store::{LinkTable, PasskeyTable, StoredAccount},
+};
 use crate::{
     Access, ControlError, Core, Operator, Result, SignIn, auth::sign_in::password_origin, secrets,
 };
@@ -68,6 +71,8 @@ pub struct StepUpChallenge {
     /// When another method becomes valid. A method that was set up after a sign-in with a one-time
     /// link is not accepted at first.
     pub later: Option<Timestamp>,
+    /// If `quorate login` asks: the address from which it signed in.
+    pub terminal: Option<String>,
 }
 
 /// A successful answer to a challenge. [`StepUp::prove`] turns it into a proof once the
@@ -76,8 +81,16 @@ pub struct StepUpChallenge {
 pub struct PassedChallenge {
     protected_action: ProtectedAction,
     digest: [u8; 32],
-    person: String,
+    asked_by: Holder,
     evidence: StepUpEvidence,
+}
+
+impl PassedChallenge {
+    /// Whether the proof goes to a terminal, which then repeats its request.
+    #[must_use]
+    pub fn is_for_login(&self) -> bool {
+        is_login(&self.asked_by.session)
+    }
 }
 
 /// Step-up authentication and passkeys.
@@ -146,12 +159,18 @@ impl StepUp {
                 .reject_without_proof(operator, protected_action, "there is no session")
                 .await);
         };
+        let digest = protected_action.digest();
+        let proof = if is_login(&holder.session) {
+            self.challenges.proof_for(&holder, &digest)
+        } else {
+            proof.map(|proof| proof.0.clone())
+        };
         let Some(proof) = proof else {
             return Err(self.ask(holder, protected_action)?);
         };
         let challenges = &self.challenges;
         let now = Instant::now();
-        let error = match challenges.consume(&proof.0, &holder, &protected_action.digest(), now) {
+        let error = match challenges.consume(&proof, &holder, &digest, now) {
             Ok(evidence) if self.is_credential_unchanged(operator, &evidence).await? => {
                 return Ok(Some(evidence));
             }
@@ -332,7 +351,14 @@ impl StepUp {
     pub async fn open(&self, operator: &Operator, ask: &str) -> Result<StepUpChallenge> {
         let found = self.find_challenge(operator, ask)?;
         let available_methods = self.available_methods(operator).await?;
+        let terminal = if is_login(&found.holder.session) {
+            let login = self.access.sessions.load(&found.holder.session).await?;
+            login.ok_or_else(challenge_gone)?.peer
+        } else {
+            None
+        };
         Ok(StepUpChallenge {
+            terminal,
             protected_action: found.protected_action,
             later: available_methods
                 .iter()
@@ -340,6 +366,13 @@ impl StepUp {
                 .min(),
             methods: usable_now(&available_methods),
         })
+    }
+
+    /// Whether the challenge `ask` of the caller's login still waits for the browser.
+    #[must_use]
+    pub fn is_pending(&self, operator: &Operator, ask: &str) -> bool {
+        holder(operator)
+            .is_some_and(|holder| self.challenges.is_pending(ask, &holder, Instant::now()))
     }
 
     /// Answers a challenge with the account's password. Throttled like a sign-in.
@@ -375,7 +408,7 @@ impl StepUp {
                 .await;
             return Err(error);
         }
-        self.verified(operator, ask, found, evidence)
+        self.verified(ask, found, evidence)
     }
 
     /// Answers a challenge with a fresh sign-in, of which the provider reported `sign_in`. The caller
@@ -402,7 +435,7 @@ impl StepUp {
         let mut evidence = StepUpEvidence::of(Method::SignIn);
         evidence.auth_time = sign_in.auth_time;
         evidence.acr = sign_in.acr;
-        self.verified(operator, ask, found, evidence)
+        self.verified(ask, found, evidence)
     }
 
     /// Records a failed answer to `ask` that was detected elsewhere.
@@ -413,7 +446,8 @@ impl StepUp {
         }
     }
 
-    /// Turns a successful answer into a proof for the current session of `operator`, after recording it.
+    /// Turns a successful answer into a proof for the current session of `operator`, or for the login
+    /// that asked, after recording it.
     ///
     /// # Errors
     /// `NotSignedIn` for another user or without a session, `AuditUnavailable`.
@@ -422,8 +456,13 @@ impl StepUp {
         operator: &Operator,
         verified: PassedChallenge,
     ) -> Result<(ProofId, ProtectedAction)> {
-        let holder = holder(operator).filter(|holder| holder.person == verified.person);
+        let holder = holder(operator).filter(|holder| holder.person == verified.asked_by.person);
         let holder = holder.ok_or(ControlError::NotSignedIn)?;
+        let holder = if verified.is_for_login() {
+            verified.asked_by
+        } else {
+            holder
+        };
         let id = secrets::fresh("")?.reveal().to_owned();
         let mut evidence = verified.evidence;
         evidence.proof = secrets::digest(&id).chars().take(16).collect();
@@ -505,8 +544,12 @@ impl StepUp {
     }
 
     fn find_challenge(&self, operator: &Operator, ask: &str) -> Result<OpenChallenge> {
-        let found =
-            holder(operator).and_then(|holder| self.challenges.find(ask, &holder, Instant::now()));
+        // Behind a proxy, the first page has no session yet. It can be the one that a terminal has named.
+        let holder = Holder {
+            person: operator.key(),
+            session: operator.session.clone().unwrap_or_default(),
+        };
+        let found = self.challenges.find(ask, &holder, Instant::now());
         found.ok_or_else(challenge_gone)
     }
 
@@ -520,7 +563,6 @@ impl StepUp {
     /// Only the first correct answer counts.
     fn verified(
         &self,
-        operator: &Operator,
         ask: &str,
         found: OpenChallenge,
         evidence: StepUpEvidence,
@@ -531,7 +573,7 @@ impl StepUp {
         Ok(PassedChallenge {
             protected_action: found.protected_action,
             digest: found.digest,
-            person: operator.key(),
+            asked_by: found.holder,
             evidence,
         })
     }

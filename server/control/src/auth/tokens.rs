@@ -10,7 +10,9 @@ use quorate_model::{
 };
 use uuid::Uuid;
 
-use super::{access::KnownGrants, accounts::check_grants, data::check_name, store::StoredToken};
+use super::{
+    access::KnownGrants, accounts::check_grants, data::check_name, logins, store::StoredToken,
+};
 use crate::{
     Access, Accounts, BREAK_GLASS, ControlError, GroupOrUser, Operator, Result, Token,
     milliseconds, secrets, wording,
@@ -81,7 +83,8 @@ impl Accounts {
         let may = grants.iter().all(may);
         // Only administrators create tokens, even tokens without any permission.
         let administers = current.iter().any(|grant| grant.role == AccessRole::Admin);
-        if !(administers && may) {
+        // A token would outlast the login that created it.
+        if !(administers && may) || logins::login_of(operator).is_some() {
             let permission = Permission::Administer;
             return Err(self
                 .access
@@ -175,11 +178,14 @@ impl Access {
     /// creator could still assign.
     ///
     /// # Errors
-    /// `NotSignedIn` (unknown, expired, revoked, creator's account disabled), `Store`.
+    /// `NotSignedIn` (unknown, expired, revoked, creator's account disabled), `LoginEnded`, `Store`.
     pub async fn operator_by_token(&self, secret: &Secret, source: Source) -> Result<Operator> {
         // Other bearer values are never tokens of Quorate.
         if !secret.reveal().starts_with(PREFIX) || secret.reveal().len() > 128 {
             return Err(ControlError::NotSignedIn);
+        }
+        if secret.reveal().starts_with(logins::TOKEN_PREFIX) {
+            return self.operator_by_login(secret, source).await;
         }
         let now = self.core.now();
         let hash = secrets::digest(secret.reveal());
@@ -296,7 +302,7 @@ fn still_assignable(maker: &[Grant], mut grants: Vec<Grant>) -> Vec<Grant> {
     grants
 }
 
-fn is_covered(own: &[Grant], wanted: &Grant) -> bool {
+pub(super) fn is_covered(own: &[Grant], wanted: &Grant) -> bool {
     let tags = &wanted.selector.tags;
     // Cluster by cluster, because each can be covered by another grant.
     wanted.selector.clusters.iter().all(|cluster| {

@@ -12,6 +12,8 @@ pub type Result<T, E = ControlError> = std::result::Result<T, E>;
 pub enum ControlError {
     #[error("not signed in")]
     NotSignedIn,
+    #[error("your login has expired or was ended")]
+    LoginEnded,
     #[error("access is suspended, because Quorate's data was restored from an earlier state")]
     Suspended,
     #[error("the name or password is wrong")]
@@ -162,6 +164,7 @@ impl ControlError {
                 "not-signed-in",
                 "Sign in, or send a valid API token.".to_owned(),
             ),
+            Self::LoginEnded => (401, "login-ended", "Run `quorate login`. Your plans and maintenance stay open.".to_owned()),
             Self::Suspended => (
                 401,
                 "access-suspended",

@@ -100,6 +100,9 @@ const READ_ONLY: &[&str] = &[
     "step_up.set_rules",
     "step_up.acr_values",
     "step_up.open",
+    "step_up.is_pending",
+    "sign_in.start_login",
+    "sign_in.poll_login",
     "step_up.passkey_challenge",
     "step_up.passkeys",
     "step_up.passkeys_possible",
@@ -180,6 +183,11 @@ const COVERED: &[&str] = &[
     "audit_administration.release_hold",
     // Its refusals are those of the use cases that call it.
     "monitor.require_permission",
+    // Tested with the program in `login`.
+    "sign_in.find_login",
+    "sign_in.approve_login",
+    "sign_in.deny_login",
+    "sign_in.end_login",
     // Tested with the program in `backups`.
     "backups.create",
     // Tested over HTTP in `audit_log_replaced`.

@@ -67,7 +67,9 @@ impl TestSnapshotArgs {
         }
         let endpoint = ReportRestoreTest { name: self.cluster };
         match client {
-            None => progress("The result was not reported, because QUORATE_TOKEN is not set"),
+            None => progress(
+                "The result was not reported, because QUORATE_TOKEN is not set and there is no `quorate login`",
+            ),
             Some(client) => match client.post(&endpoint, &report).await {
                 // The server has the result, and its response is not needed.
                 Ok(_) | Err(ClientError::Unreadable(_)) => {}

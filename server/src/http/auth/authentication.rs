@@ -404,9 +404,14 @@ impl FromRequestParts<Console> for SignedIn {
     async fn from_request_parts(parts: &mut Parts, console: &Console) -> Result<Self, Response> {
         let visitor = parts.extensions.get::<Visitor>();
         let operator = visitor.and_then(|Visitor(operator)| operator.clone());
+        let next = if parts.method == Method::GET {
+            parts.uri.path()
+        } else {
+            ""
+        };
         operator
             .map(Self)
-            .ok_or_else(|| back_with_error(console, "/sign-in", "not-signed-in", ""))
+            .ok_or_else(|| back_with_error(console, "/sign-in", "not-signed-in", next))
     }
 }
 

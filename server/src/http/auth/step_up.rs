@@ -15,7 +15,7 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorate_app::{
     base::segment,
     pages::{
-        one_time_link,
+        login, one_time_link,
         step_up::{self as pages, StepUpPrompt},
     },
 };
@@ -144,14 +144,18 @@ pub(super) async fn continue_action(
     verified: PassedChallenge,
     headers: &HeaderMap,
 ) -> Result<Response, HttpError> {
+    let is_for_login = verified.is_for_login();
     let (proof, action) = console.control.step_up.prove(operator, verified).await?;
+    if is_for_login {
+        let frame = frame(console, headers);
+        return Ok(html(StatusCode::OK, &frame, login::confirmed(&frame)));
+    }
     match perform(console, operator, proof, &action).await {
         Ok(Done::At(place)) => Ok(see_other(console, &place)),
         Ok(Done::Link { account, secret }) => {
-            let path = console.path(&format!("/sign-in/link/{}", secret.reveal()));
+            let link = console.url(&format!("/sign-in/link/{}", secret.reveal()));
             let frame = frame(console, headers);
-            let page =
-                one_time_link::created(&frame, &account, &format!("{}{path}", console.origin));
+            let page = one_time_link::created(&frame, &account, &link);
             Ok(html(StatusCode::OK, &frame, page))
         }
         Ok(Done::Download(link)) => {

@@ -24,9 +24,10 @@ use crate::http::{
     state::Console,
 };
 
-pub(super) fn route<E, F>(handler: fn(RestCall<E>) -> F) -> Route
+pub(super) fn route<E, C, F>(handler: fn(RestCall<E, C>) -> F) -> Route
 where
     E: Endpoint,
+    C: Clone + Send + Sync + 'static,
     F: Future<Output = RestResult<E>> + Send + 'static,
 {
     match E::METHOD {
@@ -36,17 +37,17 @@ where
     }
 }
 
-/// An authenticated request to the endpoint `E`.
-pub(super) struct RestCall<E: Endpoint> {
+/// A request to the endpoint `E`. Of the caller `C` of a public endpoint, only the `Source` is known.
+pub(super) struct RestCall<E: Endpoint, C = Operator> {
     pub console: Console,
-    pub operator: Operator,
+    pub operator: C,
     pub path: E,
     pub query: E::Query,
     headers: HeaderMap,
     body: Body,
 }
 
-impl<E: Endpoint> FromRequest<Console> for RestCall<E> {
+impl<E: Endpoint, C: Clone + Send + Sync + 'static> FromRequest<Console> for RestCall<E, C> {
     type Rejection = HttpError;
 
     async fn from_request(request: Request, console: &Console) -> Result<Self, HttpError> {
@@ -68,7 +69,7 @@ impl<E: Endpoint> FromRequest<Console> for RestCall<E> {
     }
 }
 
-impl<E: Endpoint> RestCall<E> {
+impl<E: Endpoint, C> RestCall<E, C> {
     /// # Errors
     /// 415 for another media type, 413 for too long a body, 400 if it is not an `E::Body`.
     pub async fn body(&mut self) -> Result<E::Body, HttpError>

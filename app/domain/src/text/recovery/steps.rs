@@ -238,7 +238,7 @@ fn with_snapshot(
         let fetch = format!(r#"quorate ctl download-snapshot {id} "$snapshot"{identity}"#);
         (
             fetch_snapshot(&fetch, None, then),
-            "It needs QUORATE_URL and QUORATE_TOKEN. ",
+            "It needs `quorate login`. ",
         )
     } else {
         let fetch = format!(

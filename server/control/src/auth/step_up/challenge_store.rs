@@ -11,6 +11,7 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{ProtectedAction, StepUpEvidence};
+use crate::auth::logins::is_login;
 
 /// Lifetime of a challenge: enough time to sign in at a provider.
 const CHALLENGE_LIFETIME: Duration = Duration::from_secs(10 * 60);
@@ -36,8 +37,10 @@ pub(super) struct Holder {
 pub(super) struct OpenChallenge {
     pub(super) protected_action: ProtectedAction,
     pub(super) digest: [u8; 32],
-    holder: Holder,
+    pub(super) holder: Holder,
     began: Instant,
+    /// It stays until its proof exists, so that a waiting login sees no gap between the two.
+    is_answered: bool,
     /// Nonce of the newest passkey challenge.
     nonce: Option<[u8; 32]>,
     tries: u8,
@@ -110,17 +113,42 @@ impl ChallengeStore {
             began: now,
             nonce: None,
             tries: 0,
+            is_answered: false,
         };
         contents.asks.insert(id, ask);
     }
 
-    /// The challenge `id`, if it belongs to this holder and is still open.
+    /// The challenge `id`, if it is still open and this holder may answer it. A login cannot answer: its
+    /// person does that in any browser.
     pub(super) fn find(&self, id: &str, holder: &Holder, now: Instant) -> Option<OpenChallenge> {
         let contents = self.contents.lock();
         let ask = contents.asks.get(id)?;
-        let open =
-            now.saturating_duration_since(ask.began) < CHALLENGE_LIFETIME && ask.holder == *holder;
-        open.then(|| ask.clone())
+        let may_answer = if is_login(&ask.holder.session) {
+            ask.holder.person == holder.person && !is_login(&holder.session)
+        } else {
+            ask.holder == *holder
+        };
+        let is_open =
+            now.saturating_duration_since(ask.began) < CHALLENGE_LIFETIME && !ask.is_answered;
+        (is_open && may_answer).then(|| ask.clone())
+    }
+
+    /// Whether the challenge `id` of this holder can still lead to a proof.
+    pub(super) fn is_pending(&self, id: &str, holder: &Holder, now: Instant) -> bool {
+        self.contents.lock().asks.get(id).is_some_and(|ask| {
+            ask.holder == *holder && now.saturating_duration_since(ask.began) < CHALLENGE_LIFETIME
+        })
+    }
+
+    /// The ID of this holder's newest proof for the action with this digest.
+    pub(super) fn proof_for(&self, holder: &Holder, digest: &[u8; 32]) -> Option<String> {
+        let contents = self.contents.lock();
+        contents
+            .proofs
+            .iter()
+            .filter(|(_, proof)| proof.holder == *holder && proof.digest == *digest)
+            .max_by_key(|(_, proof)| proof.at)
+            .map(|(id, _)| id.clone())
     }
 
     /// Sets the nonce of a new passkey challenge and voids earlier ones.
@@ -151,7 +179,11 @@ impl ChallengeStore {
 
     /// Closes the challenge; true only for the first caller.
     pub(super) fn close(&self, id: &str) -> bool {
-        self.contents.lock().asks.remove(id).is_some()
+        let mut contents = self.contents.lock();
+        contents
+            .asks
+            .get_mut(id)
+            .is_some_and(|ask| !std::mem::replace(&mut ask.is_answered, true))
     }
 
     /// Adds a proof. `id` is a fresh secret.
@@ -167,6 +199,9 @@ impl ChallengeStore {
         contents
             .proofs
             .retain(|_, proof| now.saturating_duration_since(proof.at) < PROOF_LIFETIME);
+        contents.asks.retain(|_, ask| {
+            !(ask.is_answered && ask.digest == digest && ask.holder.person == holder.person)
+        });
         let proof = ValidProof {
             holder,
             digest,

@@ -237,7 +237,7 @@ impl StepUp {
         });
         evidence.credential_version = Some(key.id);
         evidence.key = Some(key.name);
-        self.verified(operator, ask, found, evidence)
+        self.verified(ask, found, evidence)
     }
 
     /// Passkeys that are accepted now.

@@ -7,7 +7,7 @@ use quorate_model::{Grant, Permission, Timestamp};
 
 use crate::{
     Account, ControlError, Database, Json, Result,
-    auth::step_up::LINK_WAIT_LONGEST,
+    auth::{access::local_person, step_up::LINK_WAIT_LONGEST},
     base::database::{json, optional_time, time},
 };
 
@@ -87,9 +87,8 @@ impl AccountTable {
             if added == 0 {
                 return transaction.rollback().await.map(|()| false);
             }
-            let id = &account.id;
             let now = account.created_at;
-            insert_link(&mut transaction, id, link_hash, made_by, now).await?;
+            insert_link(&mut transaction, account, link_hash, made_by, now).await?;
             transaction.commit().await.map(|()| true)
         };
         write
@@ -137,6 +136,7 @@ impl AccountTable {
     /// Disabling also ends the account's sessions and one-time links; false if no administrator
     /// would remain.
     pub(crate) async fn set_disabled(&self, id: &str, disabled: bool) -> Result<bool> {
+        let person = local_person(id);
         let write = async {
             let mut transaction = self.0.begin().await?;
             if disabled && !administrator_left(&mut *transaction, id).await? {
@@ -153,6 +153,11 @@ impl AccountTable {
                     .execute(&mut *transaction)
                     .await?;
                 end_links(&mut transaction, id).await?;
+                // Its owner knows these links, and could come back through one.
+                query("UPDATE links SET expires_at = 0 WHERE made_by = ? AND used_at IS NULL")
+                    .bind(&person)
+                    .execute(&mut *transaction)
+                    .await?;
             }
             transaction.commit().await.map(|()| true)
         };
@@ -235,6 +240,8 @@ async fn administrator_left(read: impl Executor<'_>, without: &str) -> sqlx::Res
 /// How long a one-time link works, and how long after signing in with it a password can be set
 /// without the current one, in milliseconds.
 const LINK_LIFE_MS: u64 = 15 * 60_000;
+/// How long the link of an [invited](Account::is_invited) account works.
+const INVITATION_LIFE_MS: u64 = 7 * 24 * 60 * 60_000;
 
 /// A sign-in with a link that another person created.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -259,19 +266,24 @@ impl FromRow for UsedLink {
 /// Quorate's own machine.
 async fn insert_link(
     connection: &mut Connection,
-    account: &str,
+    account: &Account,
     hash: &str,
     made_by: Option<&str>,
     now: Timestamp,
 ) -> sqlx::Result<bool> {
+    let life = if account.is_invited() {
+        INVITATION_LIFE_MS
+    } else {
+        LINK_LIFE_MS
+    };
     query(
         "INSERT INTO links (hash, account, made_by, expires_at)
          SELECT ?, id, ?, ? FROM accounts WHERE id = ? AND disabled = 0",
     )
     .bind(hash)
     .bind(made_by)
-    .bind(now.plus_ms(LINK_LIFE_MS).unix_ms())
-    .bind(account)
+    .bind(now.plus_ms(life).unix_ms())
+    .bind(&account.id)
     .execute(connection)
     .await
     .map(|added| added == 1)
@@ -300,14 +312,14 @@ impl LinkTable {
     /// A new link replaces the account's earlier ones; false if the account is disabled.
     pub(crate) async fn replace(
         &self,
-        account: &str,
+        account: &Account,
         hash: &str,
         made_by: Option<&str>,
         now: Timestamp,
     ) -> Result<bool> {
         let write = async {
             let mut transaction = self.0.begin().await?;
-            end_links(&mut transaction, account).await?;
+            end_links(&mut transaction, &account.id).await?;
             let added = insert_link(&mut transaction, account, hash, made_by, now).await?;
             transaction.commit().await.map(|()| added)
         };
@@ -332,11 +344,13 @@ impl LinkTable {
         let account = query_as(
             "SELECT accounts.* FROM links JOIN accounts ON accounts.id = links.account
              WHERE links.hash = ? AND links.used_at IS NULL AND links.expires_at > ?
+                 AND (links.expires_at <= ? OR accounts.last_sign_in IS NULL)
                  AND links.expires_at <= ? AND accounts.disabled = 0",
         )
         .bind(hash)
         .bind(now.unix_ms())
-        .bind(latest_expiry(now));
+        .bind(latest_expiry(now))
+        .bind(latest_expiry(now.plus_ms(INVITATION_LIFE_MS)));
         self.0.row("reading a one-time link", account).await
     }
 
@@ -349,7 +363,7 @@ impl LinkTable {
         .bind(hash)
         .bind(now.unix_ms())
         .bind(now.plus_ms(LINK_LIFE_MS).unix_ms())
-        .bind(latest_expiry(now));
+        .bind(latest_expiry(now.plus_ms(INVITATION_LIFE_MS)));
         self.0.changes_row("using a one-time link", update).await
     }
 

@@ -5,6 +5,7 @@ use quorate_model::Timestamp;
 
 use crate::{
     Database, Json, Result, SessionRecord,
+    auth::logins::HASH_PREFIX,
     base::database::{json, time},
 };
 
@@ -115,19 +116,22 @@ impl SessionTable {
         self.0.rows("listing sessions", sessions).await
     }
 
-    /// Deletes sessions that expired because of idle time or maximum age.
+    /// Deletes sessions that expired because of idle time or maximum age. A login has only its expiry.
     pub(crate) async fn delete_expired(
         &self,
         now: Timestamp,
         last_seen_before: Timestamp,
         created_before: Timestamp,
     ) -> Result<()> {
+        let logins = format!("{HASH_PREFIX}%");
         let delete = query(
-            "DELETE FROM sessions WHERE expires_at <= ? OR last_seen <= ? OR created_at <= ?",
+            "DELETE FROM sessions WHERE expires_at <= ?
+                 OR ((last_seen <= ? OR created_at <= ?) AND hash NOT LIKE ?)",
         )
         .bind(now.unix_ms())
         .bind(last_seen_before.unix_ms())
-        .bind(created_before.unix_ms());
+        .bind(created_before.unix_ms())
+        .bind(&logins);
         let doing = "deleting ended sessions";
         self.0.execute(doing, delete).await
     }

@@ -1,0 +1,150 @@
+//! `quorate login` and `quorate logout`.
+
+use std::{path::PathBuf, time::Duration};
+
+use clap::Args;
+use quorate_api::{
+    EmptyRequest, LoginState, PersonalToken, PollLoginRequest,
+    client::{ApiClient, ClientError},
+    endpoints::{EndLogin, PollLogin, StartLogin},
+};
+
+use crate::{
+    connection::{api_token, canonical_url, connect, select_login},
+    error::CtlError,
+    exit::Exit,
+    output, saved_logins,
+    wait::Waiter,
+};
+
+#[derive(Debug, Args)]
+pub struct LoginArgs {
+    /// URL of the server; without it, that of your last login, or port 7878 of this machine
+    #[arg(env = "QUORATE_URL", hide_env_values = true)]
+    url: Option<String>,
+    /// PEM file with additional trusted certificate authorities; remembered for this server
+    #[arg(long, env = "QUORATE_CA_FILE", value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+}
+
+impl LoginArgs {
+    pub async fn run(self) -> Exit {
+        self.execute().await.unwrap_or_else(|error| error.print())
+    }
+
+    /// An earlier token of this server stays valid, because a running command may use it.
+    async fn execute(self) -> Result<Exit, CtlError> {
+        let mut login =
+            select_login(self.url.as_deref(), self.ca_file.as_deref()).map_err(misused)?;
+        let url = login.url.clone();
+        let client = connect(&url, "", login.authorities.as_deref()).map_err(misused)?;
+        // Fails before the person goes to the browser.
+        saved_logins::update(|_| {}).map_err(misused)?;
+        let token = wait_for_token(&client).await?;
+        login.token = Some(token.access_token);
+        login.expires_at = quorate_clock::now().plus_ms(token.expires_in.saturating_mul(1_000));
+        saved_logins::update(|logins| {
+            logins.retain(|saved| saved.url != url);
+            logins.insert(0, login);
+        })
+        .map_err(misused)?;
+        let hours = token.expires_in / 3_600;
+        output::print(format!(
+            "Signed in to {url} as {} for {hours} hours.",
+            token.name
+        ));
+        if std::env::var("QUORATE_URL").is_ok_and(|set| canonical_url(&set).ok() != Some(url)) {
+            output::print_error(
+                "quorate: QUORATE_URL names another server; unset it to use this login",
+            );
+        }
+        warn_of_api_token();
+        Ok(Exit::Done)
+    }
+}
+
+async fn wait_for_token(client: &ApiClient) -> Result<PersonalToken, CtlError> {
+    let started = client.post(&StartLogin {}, &EmptyRequest {}).await?.value;
+    output::print(format!(
+        "Open {} and enter this code:",
+        started.verification_uri
+    ));
+    output::print_lines(format!("\n    {}\n", output::plain(&started.user_code)));
+    output::print(format!(
+        "It works once, within {} minutes.",
+        started.expires_in / 60
+    ));
+    let request = PollLoginRequest {
+        device_code: started.device_code,
+    };
+    let mut waiter = Waiter::new(client, Duration::from_secs(started.expires_in));
+    while waiter.pause().await {
+        tokio::time::sleep(Duration::from_secs(started.interval)).await;
+        let response = waiter.post(&PollLogin {}, &request).await?.value;
+        match (response.token, response.state) {
+            (Some(token), _) => return Ok(token),
+            (None, LoginState::Pending) => {}
+            (None, LoginState::Denied) => {
+                let text = "the login was not approved in the browser";
+                return Err(CtlError::Ended(Exit::NotAllowed, text.to_owned()));
+            }
+            (None, LoginState::Approved | LoginState::Expired) => break,
+        }
+    }
+    let text = "the code has expired, or Quorate has restarted; run the command again";
+    Err(CtlError::Ended(Exit::Failed, text.to_owned()))
+}
+
+#[derive(Debug, Args)]
+pub struct LogoutArgs {
+    /// URL of the server; without it, that of your last login
+    #[arg(env = "QUORATE_URL", hide_env_values = true)]
+    url: Option<String>,
+}
+
+impl LogoutArgs {
+    pub async fn run(self) -> Exit {
+        self.execute().await.unwrap_or_else(|error| error.print())
+    }
+
+    async fn execute(self) -> Result<Exit, CtlError> {
+        warn_of_api_token();
+        let login = select_login(self.url.as_deref(), None).map_err(misused)?;
+        let url = login.url;
+        let Some(token) = login.token else {
+            output::print(format!("You are not signed in to {url}."));
+            return Ok(Exit::Done);
+        };
+        // Each of the two must happen even if the other fails.
+        let deleted = saved_logins::update(|logins| {
+            for saved in logins.iter_mut().filter(|saved| saved.url == url) {
+                saved.token = None;
+            }
+        });
+        let client = connect(&url, &token, login.authorities.as_deref()).map_err(misused)?;
+        let ended = client.post(&EndLogin {}, &EmptyRequest {}).await;
+        deleted.map_err(misused)?;
+        match ended {
+            Ok(_) => {}
+            Err(ClientError::Problem(problem)) if problem.code == "login-ended" => {}
+            Err(error) => {
+                output::print_error(format!(
+                    "quorate: the token is deleted here, but may still be valid; end its session at {url}access?section=sessions"
+                ));
+                return Err(error.into());
+            }
+        }
+        output::print(format!("Signed out of {url}."));
+        Ok(Exit::Done)
+    }
+}
+
+fn warn_of_api_token() {
+    if api_token().is_some() {
+        output::print_error("quorate: QUORATE_TOKEN is set; commands use it until you unset it");
+    }
+}
+
+fn misused(error: anyhow::Error) -> CtlError {
+    CtlError::Ended(Exit::Usage, format!("{error:#}"))
+}
