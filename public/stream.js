@@ -10,6 +10,8 @@ const NAVIGATION = "page=rail";
 const SILENCE_LIMIT = 8_000;
 /** Tabs report every 30 seconds, in the background every minute. */
 const TAB_LIMIT = 300_000;
+/** How long the cause of an outage holds. A proxy may alternate between an instance that reports it and a dead one. */
+const CAUSE_HOLDS = 3_000;
 
 /** What each tab shows, by its port. */
 const tabs = new Map();
@@ -21,6 +23,7 @@ let stream = new AbortController();
 let connection = "opening";
 let heard = 0;
 let pending;
+let reported = { cause: "", at: 0 };
 
 function listen(port) {
   port.onmessage = ({ data }) => {
@@ -71,7 +74,8 @@ async function follow() {
     heard = Date.now();
     const end = await read(signal).catch(() => "reconnecting");
     if (signal.aborted) return;
-    if (end) setConnection(end);
+    const isExplained = ["reconnecting", "not-ready"].includes(end) && Date.now() - reported.at < CAUSE_HOLDS;
+    if (end) setConnection(isExplained ? reported.cause : end);
     if (end === "signed-out") {
       // These tabs stay signed out. A tab that is opened after the next sign-in starts again.
       tabs.clear();
@@ -100,10 +104,7 @@ async function read(signal) {
   if (response.type === "opaqueredirect" || [401, 403].includes(response.status) || (response.ok && !isStream)) {
     return "signed-out";
   }
-  if (!response.ok) {
-    const { code } = await response.json();
-    return code === "too-many-streams" ? "full" : "reconnecting";
-  }
+  if (!response.ok) return refusal(response);
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
   for (let text = ""; ; ) {
     const { done, value } = await reader.read();
@@ -119,6 +120,19 @@ async function read(signal) {
     }
     if (events.length) setConnection("live");
   }
+}
+
+/** Why Quorate, or a proxy in its place, has refused the stream. */
+async function refusal(response) {
+  const codeOf = (response) => response.json().then(({ code }) => code, () => undefined);
+  let code = await codeOf(response);
+  if (code === "too-many-streams") return "full";
+  // A load balancer without a ready instance responds itself, but may forward the readiness check.
+  const isOfProxy = response.status === 503 && typeof code !== "string";
+  if (isOfProxy) code = await fetch("../readyz", { signal: AbortSignal.timeout(SILENCE_LIMIT / 2) }).then(codeOf, () => undefined);
+  if (code !== "database-down" && code !== "standby") return isOfProxy ? "not-ready" : "reconnecting";
+  reported = { cause: code, at: Date.now() };
+  return code;
 }
 
 function receive(topic, version, name, data) {

@@ -13,6 +13,7 @@ pub mod change;
 mod failure;
 pub mod groups;
 pub mod maintenance;
+pub mod member;
 pub mod page;
 pub mod palette;
 pub mod plan;

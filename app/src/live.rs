@@ -16,7 +16,7 @@ use crate::{base::segment, reactive::memo, title};
 mod content;
 
 #[cfg(feature = "ssr")]
-pub use content::{initial_state, page_state, split_group_name};
+pub use content::{initial_state, page_state, split_group_name, without_cluster};
 
 /// All live data of a page. Lists that a page does not show are empty.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -198,8 +198,20 @@ pub enum StreamState {
     Reconnecting,
     /// The session ended. The page is no longer live.
     SignedOut,
-    /// The server does not answer.
+    /// The browser keeps trying to reconnect.
+    Away(Outage),
+}
+
+/// Why a page gets no updates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outage {
+    /// Quorate does not respond, neither to the browser nor to a proxy.
     Unreachable,
+    DatabaseDown,
+    /// The instance that responds is not the active one.
+    Standby,
+    /// A proxy has no ready instance, and does not say why.
+    NotReady,
 }
 
 /// The live document in context: one per page, from [`use_live`].

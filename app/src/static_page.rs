@@ -2,12 +2,15 @@
 //! contain them.
 
 use leptos::prelude::*;
+use leptos_router::{components::Router, location::RequestUrl};
 use quorate_model::Problem;
 
 use crate::{
     assets::Assets,
-    base::{BasePath, path},
-    components::{notice::problem_notice, ring::mark},
+    base::{BasePath, cluster_path, path},
+    components::{notice::problem_notice, rail::Rail, ring::mark},
+    initial_data::InitialData,
+    live::Live,
     shell::escaped,
     theme::Theme,
     words,
@@ -27,6 +30,61 @@ pub struct Frame {
 /// program, never external text.
 #[must_use]
 pub fn page(
+    frame: &Frame,
+    title: &str,
+    script: Option<&'static str>,
+    body: impl FnOnce() -> AnyView,
+) -> String {
+    document(frame, title, script, || {
+        view! {
+            <main id="content" class="sign-in still">
+                <p class="sign-in-brand">{mark()} <span>{words::PRODUCT}</span></p>
+                <h1 class="head-title">{title.to_owned()}</h1>
+                {body()}
+            </main>
+        }
+        .into_any()
+    })
+}
+
+/// Like [`page`], with the navigation of the signed-in user. It lies below the page of `place`, a
+/// cluster or `cluster/group`. `body` has the heading.
+#[must_use]
+pub fn page_of_cluster(
+    frame: &Frame,
+    initial: InitialData,
+    place: &str,
+    title: &str,
+    script: Option<&'static str>,
+    body: impl FnOnce() -> AnyView,
+) -> String {
+    document(frame, title, script, || {
+        let parent = cluster_path(place);
+        provide_context(RequestUrl::new(&parent));
+        provide_context(initial.session);
+        provide_context(Live::new(initial.state, None, initial.now));
+        let slash = || view! { <span class="top-slash" aria-hidden="true">"/"</span> };
+        view! {
+            <div class="frame frame-still">
+                <a class="skip" href="#content">{words::SKIP_TO_CONTENT}</a>
+                <Router><Rail/></Router>
+                <div class="stage">
+                    <header class="top">
+                        <nav class="top-crumbs" aria-label=words::BREADCRUMBS>
+                            <a href=path("/")>{words::FLEET}</a> {slash()}
+                            <a href=parent>{place.to_owned()}</a> {slash()}
+                            <span class="top-here">{title.to_owned()}</span>
+                        </nav>
+                    </header>
+                    <main class="content" id="content" tabindex="-1">{body()}</main>
+                </div>
+            </div>
+        }
+        .into_any()
+    })
+}
+
+fn document(
     frame: &Frame,
     title: &str,
     script: Option<&'static str>,
@@ -53,11 +111,7 @@ pub fn page(
                     <link rel="icon" type="image/svg+xml" href=path(&assets.icon)/>
                 </head>
                 <body>
-                    <main id="content" class="sign-in still">
-                        <p class="sign-in-brand">{mark()} <span>{words::PRODUCT}</span></p>
-                        <h1 class="head-title">{title.to_owned()}</h1>
-                        {body()}
-                    </main>
+                    {body()}
                     {script}
                 </body>
             </html>

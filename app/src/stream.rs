@@ -17,7 +17,7 @@ use web_sys::{MessageEvent, MessagePort, SharedWorker, Worker};
 
 use crate::{
     base::BasePath,
-    live::{Live, StreamState, Topic, use_live},
+    live::{Live, Outage, StreamState, Topic, use_live},
     pages::fleet::table::rows_on_screen,
     reactive::memo,
     session::use_session,
@@ -231,16 +231,14 @@ impl Follower {
     fn set_time(&self, now: Timestamp) {
         self.clock.set(Clock::starting(now));
         let connection = self.live.connection.get_untracked();
-        if matches!(
-            connection,
-            StreamState::Reconnecting | StreamState::Unreachable
-        ) {
+        if matches!(connection, StreamState::Reconnecting | StreamState::Away(_)) {
             self.set_connection(StreamState::Live);
         }
     }
 
     fn set_reported_connection(&self, connection: &str) {
         let current = self.live.connection.get_untracked();
+        let is_away = matches!(current, StreamState::Away(_));
         if connection == "live" {
             // The server was heard just now; its time follows within a second.
             self.clock.set(Clock::starting(self.clock.get().now()));
@@ -251,8 +249,12 @@ impl Follower {
             "signed-out" => StreamState::SignedOut,
             // The user has reached the limit of streams.
             "full" => StreamState::Still,
-            _ if current == StreamState::Unreachable => current,
+            "database-down" => StreamState::Away(Outage::DatabaseDown),
+            "standby" => StreamState::Away(Outage::Standby),
+            "not-ready" => StreamState::Away(Outage::NotReady),
+            "opening" if is_away => current,
             "opening" => StreamState::Opening,
+            _ if is_away => StreamState::Away(Outage::Unreachable),
             _ => StreamState::Reconnecting,
         });
     }
@@ -286,7 +288,7 @@ impl Follower {
         self.set_connection(match self.live.connection.get_untracked() {
             StreamState::Live if clock.elapsed_ms() > SILENCE_LIMIT_MS => StreamState::Reconnecting,
             StreamState::Opening | StreamState::Reconnecting if waited > CONNECT_TIMEOUT_MS => {
-                StreamState::Unreachable
+                StreamState::Away(Outage::Unreachable)
             }
             current => current,
         });

@@ -5,6 +5,8 @@
 pub use quorate_domain::text::{role, verb};
 use quorate_model::{AccessRole, AuthMethod, Readiness, Reads};
 
+use crate::live::Outage;
+
 pub mod access;
 #[cfg(feature = "ssr")]
 pub mod acknowledgement;
@@ -26,6 +28,7 @@ pub mod issues;
 #[cfg(feature = "ssr")]
 pub mod login;
 pub mod maintenance;
+pub mod member;
 #[cfg(feature = "ssr")]
 pub mod notifications;
 #[cfg(feature = "ssr")]
@@ -79,7 +82,6 @@ pub const RECONNECTING: &str = "Reconnecting";
 pub const CONNECTING: &str = "Connecting";
 pub const SIGNED_OUT: &str = "Signed out";
 pub const SIGN_IN_AGAIN: &str = "Sign in again";
-pub const CONSOLE_UNREACHABLE: &str = "Quorate unreachable";
 pub const LOADING: &str = "Loading";
 
 pub const PART_MISSING: &str = "This part of the page could not be loaded";
@@ -108,6 +110,35 @@ pub fn sentence(title: &str) -> String {
     let mut letters = title.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
     first.chain(letters).chain(['.']).collect()
+}
+
+/// The status in the top line, and the notice below it.
+#[must_use]
+pub const fn outage(outage: Outage) -> (&'static str, &'static str) {
+    match outage {
+        Outage::Unreachable => (
+            "Quorate unreachable",
+            "Quorate does not respond: check its service and your connection.",
+        ),
+        Outage::DatabaseDown => (
+            "Database unavailable",
+            "Quorate is running, but cannot use its database: check PostgreSQL.",
+        ),
+        Outage::Standby => (
+            "Quorate on standby",
+            "This instance of Quorate is a standby: open the active one, or wait for a takeover.",
+        ),
+        Outage::NotReady => (
+            "Quorate not ready",
+            "The proxy finds no ready instance of Quorate: check the service and its database.",
+        ),
+    }
+}
+
+/// What an outage means for the open page.
+#[must_use]
+pub fn frozen_at(clock: &str) -> String {
+    format!("This page shows the state of {clock} UTC, and reconnects by itself.")
 }
 
 /// "As of 14:02:52 UTC"

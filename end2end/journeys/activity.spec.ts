@@ -88,7 +88,7 @@ test("the page alone shows a night in order", { tag: "@full" }, async ({ etcd, s
     const morning = await signedIn(colleague, { timezoneId: "Asia/Kolkata" });
     await morning.getByRole("navigation", { name: "Main" }).getByRole("link", { name: "Activity" }).click();
     await morning.getByRole("link", { name: "1 h", exact: true }).click();
-    await expect(morning.locator(".head-sentence")).toContainText("One cluster lost its quorum in the last hour");
+    await expect(morning.locator(".head-sentence")).toContainText(/One cluster lost its quorum (in the last \d+ min|in this period)/);
 
     await test.step("each event has the second at which it happened, and the rows are in order", async () => {
       for (const { title, from, to } of night) {

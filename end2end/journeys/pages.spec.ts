@@ -92,24 +92,6 @@ test.describe("reading", () => {
     await show(tabs[0]!, "#1");
   });
 
-  test("a member's details open by click and by URL", { tag: "@full" }, async ({ demo, signedIn }) => {
-    const page = await signedIn(demo);
-    const cluster = await new ClusterPage(page).open(demo.address, "demo");
-    const inspector = page.getByRole("region", { name: "node-2" });
-    await cluster.row("node-2").getByRole("link", { name: "node-2" }).click();
-    await expect(page).toHaveURL(/\?member=node-2$/);
-    await expect(inspector.getByText("Reported leader")).toBeVisible();
-
-    await page.reload();
-    await cluster.waitUntilLive();
-    await expect(inspector.getByText("Reported leader")).toBeVisible();
-    await expect(cluster.leaderRow).toHaveCount(1);
-    await inspector.getByRole("link", { name: "Close" }).click();
-    await expect(inspector).toBeHidden();
-    await cluster.row("node-3").getByRole("link", { name: "node-3" }).click();
-    await expect(page.getByRole("region", { name: "node-3" })).toBeVisible();
-  });
-
   test("remembers the selected theme", { tag: "@full" }, async ({ demo, signedIn }) => {
     const page = await signedIn(demo);
     await expect(liveStatus(page)).toBeVisible();

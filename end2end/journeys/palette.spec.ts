@@ -38,6 +38,7 @@ test("the palette finds a member and opens an action's preview", async ({ demo, 
   releasePart();
   await expect(page).toHaveURL(/\/clusters\/demo\?member=node-2$/);
   await expect(dialog).toBeHidden();
+  await page.getByRole("dialog", { name: "node-2" }).getByRole("link", { name: "Close" }).click();
 
   const button = page.getByRole("button", { name: TITLE });
   await button.click();

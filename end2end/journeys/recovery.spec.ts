@@ -58,6 +58,9 @@ test("a healthy cluster has a runbook that prints, also without scripts", FULL, 
   await page.locator("header.head summary").click();
   await page.getByRole("link", { name: "Recovery…" }).click();
 
+  await expect(page.getByRole("navigation", { name: "Main" }).getByRole("link", { name: "Snapshots" })).toBeVisible();
+  await expect(page.getByRole("region", { name: "Choose a source" })).toBeVisible();
+  await page.getByRole("region", { name: "Recover from" }).getByRole("link", { name: "n1" }).click();
   const button = page.getByRole("button", { name: "Start recovery" });
   await expect(button).toBeDisabled();
   await expect(button).toHaveAccessibleDescription(/\S/);

@@ -166,8 +166,7 @@ test("runs a snapshot schedule with scripts off", async ({ ownConsole, signedIn 
     await admin.reload();
     await expect(row).toContainText("Passed without keys");
     await expect(admin.getByRole("region", { name: "Latest restore test" })).toContainText(/Decrypts\s*not proved/);
-    await row.getByLabel("More actions for sim").click();
-    await row.getByRole("link", { name: "Restore the snapshot" }).click();
+    await row.getByRole("link", { name: "Restore this snapshot" }).click();
     await expect(admin).toHaveURL(`${console.address}/clusters/sim/recovery?from_snapshot=${snapshot}`);
   });
 });

@@ -13,7 +13,7 @@ pub mod text;
 
 pub use rules::{
     access::{approval, password, permission},
-    activity, health, job,
+    activity, health, job, member_history,
     observe::{
         groups, hosts, identity, lag, leader, outside_change, participation, quorum, readiness,
     },

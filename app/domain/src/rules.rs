@@ -6,6 +6,7 @@ pub mod activity;
 pub mod health;
 mod issues;
 pub mod job;
+pub mod member_history;
 pub mod observe;
 pub mod planning;
 pub mod preflight;

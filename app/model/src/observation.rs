@@ -204,6 +204,8 @@ pub struct SelfReport {
     pub store: Option<StoreSize>,
     /// How long a write to its disk takes, if most recent ones were slow.
     pub slow_disk_ms: Option<u64>,
+    /// The mean time of its newest writes to disk, in microseconds; `None` without any.
+    pub disk_sync_us: Option<u64>,
     /// A number that is equal on all members with the same applied index, unless their data differs
     /// (etcd: the revision).
     pub data_revision: Option<u64>,

@@ -25,12 +25,32 @@ pub fn Layout(children: Children) -> impl IntoView {
             <a class="skip" href="#content">{words::SKIP_TO_CONTENT}</a>
             {framed.then(|| view! { <Rail/> })}
             <div class="stage">
-                {framed.then(|| view! { <TopLine/> <UpgradeNotice/> <EmergencyNotice/> })}
+                {framed.then(|| view! { <TopLine/> <OutageNotice/> <UpgradeNotice/> <EmergencyNotice/> })}
                 <main class="content" id="content" tabindex="-1">{children()}</main>
             </div>
             {framed.then(|| view! { <ChangeDialog/> })}
         </div>
     }
+}
+
+/// Says what is away while the page gets no updates.
+#[component]
+pub fn OutageNotice() -> impl IntoView {
+    let live = use_live();
+    reactive_view(move || {
+        let StreamState::Away(outage) = live.connection.get() else {
+            return None;
+        };
+        let heard = live
+            .now
+            .get_untracked()
+            .minus_ms(live.silence_ms.get_untracked());
+        Some(view! {
+            <p class="notice notice-upgraded tone-warn" role="alert">
+                <strong>{words::outage(outage).1}</strong> " " {words::frozen_at(&heard.clock())}
+            </p>
+        })
+    })
 }
 
 /// Shows a notice if the event stream reports another build than this page has.
@@ -133,13 +153,14 @@ fn LiveState() -> impl IntoView {
             .state
             .with(|state| state.cluster.as_ref().and_then(|view| view.age_ms));
         let age = view_age.unwrap_or(0).saturating_add(live.silence_ms.get());
-        (age >= OLD_MS).then(|| figures::ago(age))
+        let is_away = matches!(live.connection.get(), StreamState::Away(_));
+        (is_away || age >= OLD_MS).then(|| figures::ago(age))
     });
     let class = move || match live.connection.get() {
         StreamState::Live if age.with(Option::is_none) => "live live-ok",
         StreamState::Still | StreamState::Opening => "live live-still",
         StreamState::Live | StreamState::Reconnecting => "live live-warn",
-        StreamState::SignedOut | StreamState::Unreachable => "live live-bad",
+        StreamState::SignedOut | StreamState::Away(_) => "live live-bad",
     };
     let text = move || {
         let status = match live.connection.get() {
@@ -148,7 +169,7 @@ fn LiveState() -> impl IntoView {
             StreamState::Live => words::LIVE,
             StreamState::Reconnecting => words::RECONNECTING,
             StreamState::SignedOut => words::SIGNED_OUT,
-            StreamState::Unreachable => words::CONSOLE_UNREACHABLE,
+            StreamState::Away(outage) => words::outage(outage).0,
         };
         words::live_status(status, age.get())
     };

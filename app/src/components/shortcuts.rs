@@ -28,7 +28,7 @@ pub fn listen(open_palette: impl Fn(&str) + 'static) {
         if event.alt_key() || !are_shortcuts_enabled() {
             return;
         }
-        let has_dialog = find("dialog[open]").is_some();
+        let has_dialog = find("dialog[open]:not(.member-panel)").is_some();
         match key.as_str() {
             "k" | "K" if is_command && !event.shift_key() => {
                 if !has_dialog {

@@ -152,7 +152,7 @@ fn maintenance_of(control: &Control, operator: &Operator, view: &ClusterView) ->
 
 /// A title for the cluster's own page: "n2 is unreachable" for "keys: n2 is unreachable", and "n2" for
 /// "n2 in keys".
-fn without_cluster<'a>(title: &'a str, cluster: &str) -> &'a str {
+pub fn without_cluster<'a>(title: &'a str, cluster: &str) -> &'a str {
     let rest = title.strip_prefix(&format!("{cluster}: "));
     rest.or_else(|| title.strip_suffix(&format!(" in {cluster}")))
         .unwrap_or(title)

@@ -20,9 +20,9 @@ pub mod graph_layout;
 pub mod groups_summary;
 mod head;
 pub mod history;
-pub mod inspector;
 pub mod live_cluster;
 pub mod maintenance;
+pub mod member_panel;
 mod members;
 pub mod menu;
 mod notices;
@@ -95,6 +95,11 @@ fn ClusterOverview(cluster: LiveCluster) -> impl IntoView {
     let many = memo(move || cluster.read(|view| view.groups.is_some()));
     view! {
         <head::Head cluster/>
+        {reactive_view(move || chosen.get().map(|id| {
+            Suspend::new(async move {
+                or_out_of_date(member_panel::member_panel(cluster, id.into()).await)
+            })
+        }))}
         {notices::notices(cluster)}
         {reactive_view(move || (!many.get()).then(|| view! { <head::KeyFigures cluster/> }))}
         <div class="cluster">
@@ -113,11 +118,6 @@ fn ClusterOverview(cluster: LiveCluster) -> impl IntoView {
                 })}
             </div>
             <div class="cluster-side">
-                {reactive_view(move || chosen.get().map(|id| {
-                    Suspend::new(async move {
-                        or_out_of_date(inspector::inspected(cluster, id.into()).await)
-                    })
-                }))}
                 <history::History/>
                 <snapshots::Snapshots cluster/>
                 // For a program with many groups, tolerance applies to each group.

@@ -91,7 +91,7 @@ pub async fn load(path: &str, query: &str) -> Result<(), PartNotLoaded> {
             super::cluster::groups_summary::preload_groups_summary().await?;
         }
         "clusters" if query.contains("member=") => {
-            super::cluster::inspector::preload_inspected().await?
+            super::cluster::member_panel::preload_member_panel().await?
         }
         "sign-in" => preload_sign_in().await?,
         _ => {}

@@ -9,7 +9,7 @@ use quorate_model::{
 use serde::Deserialize;
 
 use crate::{
-    base::{cluster_path, path, plan_path, recovery_path},
+    base::{path, plan_path, recovery_path},
     components::{
         banner::Banner,
         change_dialog::{checks::checks, draft::non_empty, progress::notes},
@@ -20,6 +20,7 @@ use crate::{
         recovery_sources::recovery_sources,
         tags::Tone,
     },
+    initial_data::InitialData,
     live::ShownPlan,
     static_page::{self, FieldRule, Frame, field},
     words::{self as common, actions, changes, plans, recovery as words},
@@ -104,10 +105,12 @@ pub struct RecoveryPage {
 impl RecoveryPage {
     /// The whole document.
     #[must_use]
-    pub fn render(&self, frame: &Frame) -> String {
+    pub fn render(&self, frame: &Frame, initial: InitialData) -> String {
         let title = words::title(&self.place());
         let script = include_str!("recovery.js");
-        static_page::page(frame, &title, Some(script), || self.body())
+        static_page::page_of_cluster(frame, initial, &self.place(), &title, Some(script), || {
+            self.body()
+        })
     }
 
     fn place(&self) -> String {
@@ -117,8 +120,25 @@ impl RecoveryPage {
         }
     }
 
+    /// A plan that cannot start is shown only if the user has chosen its source.
     fn plan(&self) -> Option<&ShownPlan> {
-        self.preview.as_ref()?.as_ref().ok()
+        let shown = self.preview.as_ref()?.as_ref().ok()?;
+        let is_chosen = !self.query.of_goal().is_empty();
+        (is_chosen || refusal(&shown.plan).is_none()).then_some(shown)
+    }
+
+    /// In place of the plan from a source that would be refused.
+    fn no_choice(&self, refused: &Plan) -> AnyView {
+        let mut sources = self.options.sources.iter();
+        let has_snapshot = sources.any(|source| source.kind == SourceKind::Snapshot);
+        let (first, second) = match (self.options.has_leader, has_snapshot) {
+            (true, true) => (words::CHOOSE_SNAPSHOT, words::CHOOSE_MEMBER),
+            (true, false) => (words::NO_SNAPSHOT, words::CHOOSE_MEMBER),
+            (false, _) => (refusal(refused).unwrap_or_default(), words::CHOOSE_ANY),
+        };
+        let first = first.to_owned();
+        let content = view! { <div class="stacked"><p>{first}</p> <p>{second}</p></div> };
+        text_panel("choose", words::CHOOSE, content.into_any())
     }
 
     fn body(&self) -> AnyView {
@@ -136,6 +156,7 @@ impl RecoveryPage {
         });
         let columns = self.preview.as_ref().map(|preview| {
             let preview = match preview {
+                Ok(shown) if self.plan().is_none() => self.no_choice(&shown.plan),
                 Ok(shown) => view! { {runbook(shown)} {self.start(shown)} }.into_any(),
                 Err(problem) if problem.checks.is_empty() => problem_notice(problem, None),
                 Err(problem) => text_panel("checks", words::NO_PLAN, checks(&problem.checks)),
@@ -167,13 +188,13 @@ impl RecoveryPage {
         view! {
             <div class="head">
                 <div class="head-words">
+                    <h1 class="head-title">{words::title(&place)}</h1>
                     <p class="head-sentence">{sentence}</p>
                     <p class="head-facts">{self.observed_at.map(words::as_of)}</p>
                 </div>
                 <div class="head-actions">
                     {print}
                     <a class="button" href=path(GuideSection::PATH)>{common::GUIDE}</a>
-                    <a class="button" href=cluster_path(&place)>{words::back_to(&place)}</a>
                 </div>
             </div>
         }
@@ -259,11 +280,7 @@ impl RecoveryPage {
             Some(RecoveryMethod::Undo) => words::START_UNDO,
             _ => words::START,
         };
-        let refusal = plan
-            .checks
-            .iter()
-            .find(|check| check.level == Level::Refuse);
-        let why = refusal.map(|check| check.text.clone());
+        let why = refusal(plan).map(str::to_owned);
         let why = why.or_else(|| (!shown.can_control).then(|| words::WHY_ROLE.to_owned()));
         let content = match why {
             Some(why) => view! {
@@ -318,6 +335,14 @@ impl RecoveryPage {
         }
         .into_any()
     }
+}
+
+fn refusal(plan: &Plan) -> Option<&str> {
+    let check = plan
+        .checks
+        .iter()
+        .find(|check| check.level == Level::Refuse)?;
+    Some(&check.text)
 }
 
 /// Warnings and notes come before the steps, because they must be read before the first one.

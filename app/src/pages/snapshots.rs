@@ -319,7 +319,7 @@ fn older_panel(clusters: &[ListedCluster], snapshots: &[&SnapshotRow]) -> AnyVie
         let [taken, size, stored, check] = details(snapshot);
         let state = snapshot.restore_state;
         let test = (state != RestoreState::Untested).then(|| tag(restore_tests::label(state)));
-        let file = buttons::of_snapshot(snapshot, tags, "button button-small");
+        let file = buttons::of_snapshot(snapshot, tags);
         let link = cluster_link(&snapshot.cluster);
         [
             link,

@@ -101,7 +101,6 @@ pub fn span(milliseconds: u64) -> String {
     }
 }
 
-pub const INSPECTOR_CLOSE: &str = "Close";
 pub const ID: &str = "ID";
 pub const ADDRESS: &str = "Address";
 pub const API_ADDRESS: &str = "API address";
@@ -112,7 +111,6 @@ pub const LAST_INDEX: &str = "Last index";
 pub const APPLIED: &str = "Applied index";
 pub const NAMES_LEADER: &str = "Reported leader";
 pub const CLAIMS: &str = "claims to be the leader";
-pub const LAST_CONTACT: &str = "Leader contact";
 pub const READINESS: &str = "Readiness";
 pub const READS: &str = "Can serve";
 pub const RESTARTED: &str = "Restarted";

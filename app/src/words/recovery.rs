@@ -14,6 +14,12 @@ pub const MEMBERS_BACK: &str = "Names of members that are back, separated by com
 pub const MEMBERS_BACK_HINT: &str =
     "Members that were down before the recovery are started only if you name them.";
 pub const PREVIEW: &str = "A preview: run no command yet";
+pub const CHOOSE: &str = "Choose a source";
+pub const CHOOSE_SNAPSHOT: &str = "To return to earlier data, choose a snapshot.";
+pub const NO_SNAPSHOT: &str = "Quorate has no snapshot to restore.";
+pub const CHOOSE_MEMBER: &str =
+    "To prepare for a lost quorum, choose a member and print its runbook.";
+pub const CHOOSE_ANY: &str = "You can still choose a source to see its checks and steps.";
 pub const NO_PLAN: &str = "No plan is possible";
 pub const START_TITLE: &str = "Start";
 pub const START: &str = "Start recovery";
@@ -32,11 +38,6 @@ pub const NO_FILE: (&str, &str) = (
 #[must_use]
 pub fn title(place: &str) -> String {
     format!("Recovery of {place}")
-}
-
-#[must_use]
-pub fn back_to(place: &str) -> String {
-    format!("Back to {place}")
 }
 
 /// A printed runbook must show its age.

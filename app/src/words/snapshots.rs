@@ -103,7 +103,7 @@ pub const RECOVER_THIS: &str = "Recover this cluster";
 pub const RESTORE: &str = "Restore";
 #[must_use]
 pub fn restore_of(cluster: &str, at: &str) -> String {
-    format!("Restore the snapshot of {cluster} from {at}")
+    format!("Restore this snapshot of {cluster} from {at}")
 }
 
 pub const FIRST: &str =

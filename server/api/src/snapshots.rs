@@ -17,6 +17,8 @@ pub struct SnapshotResponse {
     pub change: ChangeId,
     /// The schedule that took it; `None` if a user did.
     pub schedule: Option<String>,
+    /// The plan that took it as a safety copy, before a recovery or an upgrade.
+    pub plan: Option<String>,
     pub at: Timestamp,
     /// Before encryption, like `sha256`.
     pub bytes: Option<u64>,

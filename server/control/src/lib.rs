@@ -77,6 +77,7 @@ pub use monitor::{
     clusters::ClusterSetup,
     diagnosis::{ClusterDiagnosis, Diagnoses, diagnose, saved_name_of},
     join_rules::{UnusualJoinRule, is_join_rule, suggested_join_rules, unusual_join_rules},
+    member_details::MemberDetails,
     viewers::{Attention, Viewer},
     watch::PollIntervals,
 };

@@ -19,6 +19,7 @@ mod installations;
 pub(crate) mod issues;
 pub(crate) mod join_rules;
 pub(crate) mod known_addresses;
+pub(crate) mod member_details;
 pub(crate) mod member_names;
 pub(crate) mod poll_summary;
 pub(crate) mod states;

@@ -111,6 +111,7 @@ pub async fn list(
         let heading = [
             "cluster",
             "taken",
+            "kind",
             "index",
             "size",
             "where",
@@ -137,6 +138,7 @@ fn snapshot_row(snapshot: &SnapshotResponse) -> Vec<String> {
     row![
         snapshot.cluster,
         snapshot.at,
+        kind(snapshot),
         snapshot.index,
         snapshot.bytes.map(size),
         locations(snapshot),
@@ -144,6 +146,17 @@ fn snapshot_row(snapshot: &SnapshotResponse) -> Vec<String> {
         snapshot.restore_test.as_ref().map(test_result),
         snapshot.id
     ]
+}
+
+/// A safety copy has the data that a recovery has replaced, so it is rarely the one to restore.
+const fn kind(snapshot: &SnapshotResponse) -> &'static str {
+    if snapshot.plan.is_some() {
+        "safety copy"
+    } else if snapshot.schedule.is_some() {
+        "scheduled"
+    } else {
+        "on request"
+    }
 }
 
 fn verified(snapshot: &SnapshotResponse) -> &'static str {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use axum::{Router, routing::get};
+use axum::{Router, extract::Request, routing::get};
 use quorate_control::{ControlError, ServerLock, Standby};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -11,7 +11,7 @@ use tower::{Layer as _, util::MapRequestLayer};
 use crate::{
     configuration::Configuration,
     http::{
-        guards::inactive,
+        guards::inactive::{self, StandbyReason},
         health,
         listening::{OpenConnections, Socket},
         router,
@@ -34,16 +34,21 @@ pub async fn wait(
     let socket = Socket::bind(&configuration.listen, configuration.certificates.as_ref()).await?;
     let closing = CancellationToken::new();
     let open = OpenConnections::within_open_files(Vec::new());
-    let can_take_over = watch::Sender::new(true);
+    let reason = watch::Sender::new(StandbyReason::OtherIsActive);
     let trying = async {
         let mut logged = String::new();
         loop {
             let failure = match standby.try_take_over().await {
                 Ok(Some(lock)) => return lock,
                 Ok(None) => None,
-                Err(error) => Some(describe(error)),
+                Err(error) => Some(error),
             };
-            can_take_over.send_replace(failure.is_none());
+            reason.send_replace(match &failure {
+                None => StandbyReason::OtherIsActive,
+                Some(ControlError::Store { .. }) => StandbyReason::DatabaseDown,
+                Some(_) => StandbyReason::CannotTakeOver,
+            });
+            let failure = failure.map(describe);
             let why = failure.as_deref().unwrap_or(OTHER_IS_ACTIVE);
             if why != logged {
                 match failure {
@@ -65,8 +70,8 @@ pub async fn wait(
         .external_url
         .as_ref()
         .map_or("", |url| url.path().trim_end_matches('/'));
-    let service = MapRequestLayer::new(router::strip_base_path(base))
-        .layer(routes(can_take_over.subscribe()));
+    let service =
+        MapRequestLayer::new(router::strip_base_path(base)).layer(routes(reason.subscribe()));
     let (lock, ()) = tokio::join!(trying, socket.serve(service, None, &open, &closing));
     Ok(lock)
 }
@@ -79,9 +84,14 @@ fn describe(error: ControlError) -> String {
     }
 }
 
-fn routes(can_take_over: watch::Receiver<bool>) -> Router {
+fn routes(reason: watch::Receiver<StandbyReason>) -> Router {
+    let current = reason.clone();
+    let refuse = move |request: Request| {
+        let response = inactive::standby(*current.borrow(), &request);
+        async move { response }
+    };
     let metrics = move || {
-        let can_take_over = *can_take_over.borrow();
+        let can_take_over = *reason.borrow() == StandbyReason::OtherIsActive;
         let gauges = health::InstanceGauges {
             is_active: false,
             can_be_active: can_take_over,
@@ -91,5 +101,5 @@ fn routes(can_take_over: watch::Receiver<bool>) -> Router {
     Router::new()
         .route("/healthz", get(health::alive))
         .route("/metrics", get(metrics))
-        .fallback(inactive::standby)
+        .fallback(refuse)
 }

@@ -12,7 +12,11 @@ use bytes::Bytes;
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use quorate_model::{ClusterSelector, Source};
 
-use crate::http::{guards::problems::HttpError, rest::bearer, state::Console};
+use crate::http::{
+    guards::{inactive, problems::HttpError},
+    rest::bearer,
+    state::Console,
+};
 
 /// Labels whose values are fixed in the program. Every other label may contain a name.
 const PUBLIC_LABELS: [&str; 7] = [
@@ -28,7 +32,7 @@ pub async fn alive() -> &'static str {
 pub async fn ready(State(console): State<Console>) -> Response {
     let control = console.control.clone();
     if !control.is_active() {
-        return not_ready("the database cannot be used");
+        return inactive::database_down().into_response();
     }
     let probe = async move {
         let ready = control.ready().await;

@@ -265,6 +265,7 @@ pub async fn of(
         } })),
         ("POST", "/api/ui/search") => Some(json!({ "text": "snapshot", "cluster": null })),
         ("POST", "/api/ui/change") => Some(json!({ "id": existing.change })),
+        ("POST", "/api/ui/member") => Some(json!({ "place": "sim", "id": "n1" })),
         ("POST", "/api/ui/activity") => Some(json!({ "filter": { "range": "day" } })),
         ("POST", "/api/ui/audit-entry") => Some(json!({ "seq": 1 })),
         ("POST", "/api/ui/audit-rows") => Some(json!({ "query": {

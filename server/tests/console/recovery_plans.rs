@@ -378,6 +378,11 @@ async fn upload_accepts_only_the_awaited_snapshot() {
 
     let recover = "recover sim --from-snapshot latest --reason x --yes";
     admin.expect(0, recover).await;
+    wait::until("the safety copy is labelled", wait::DEFAULT, async || {
+        let listed = admin.expect(0, "snapshots sim").await;
+        listed.matches("safety copy").count() == 1
+    })
+    .await;
     let upload_state = async || {
         let plan = server.newest_plan().await;
         plan["steps"]

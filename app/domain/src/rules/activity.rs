@@ -167,6 +167,19 @@ pub fn tolerance_history(samples: &[StateSample]) -> Vec<(Timestamp, Option<i64>
     history
 }
 
+/// The start of a period without the time before anything was recorded. A stop of Quorate is
+/// recorded, so it stays a gap. `clusters` is as for [`overview`].
+#[must_use]
+pub fn fitted_start(
+    clusters: &BTreeMap<ClusterName, Vec<StateSample>>,
+    from: Timestamp,
+    to: Timestamp,
+) -> Timestamp {
+    let firsts = clusters.values().filter_map(|samples| samples.first());
+    let first = firsts.map(|sample| sample.at).min();
+    first.filter(|at| (from..to).contains(at)).unwrap_or(from)
+}
+
 /// The sentence and the lanes of a period. The samples of each cluster are oldest first, and begin with
 /// the one that was current at `from`.
 #[must_use]

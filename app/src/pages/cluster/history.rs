@@ -61,7 +61,7 @@ fn key(event: &ActivityItem) -> String {
     format!("{} {}", event.id, event.at.unix_ms())
 }
 
-fn line(event: &ActivityItem, today: &str) -> AnyView {
+pub(super) fn line(event: &ActivityItem, today: &str) -> AnyView {
     let day = event.at.day();
     // Older than today: the day above the time.
     let day = (day != today).then(|| view! { <span class="history-day">{day}</span> });

@@ -6,8 +6,8 @@ use quorate_model::{ClusterView, MemberId, MemberView, Verb};
 
 use super::{
     action_button::{ActionButton, ButtonStyle, dialog_button},
-    inspector,
     live_cluster::{LiveCluster, LiveMember},
+    member_panel,
     menu::menu,
 };
 use crate::{
@@ -115,7 +115,7 @@ fn row(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyV
         let age = age.get();
         member.read(|_, member| figures::answered(age, member.answering))
     });
-    let href = inspector::address(id.as_str());
+    let href = member_panel::address(id.as_str());
     view! {
         <tr>
             <th scope="row" class="members-name" data-zone=move || zone.get()>
@@ -157,22 +157,9 @@ fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) -> AnyView {
             .into_iter()
             .filter(|verb| Some(MemberJob::Change(*verb)) != first)
             .collect();
-        let appearance = ButtonStyle::Small;
-        let button = first.map(|job| match job {
-            MemberJob::Change(verb) => {
-                let button = format!("act-{}-{id}", verb.as_str());
-                view! { <ActionButton cluster verb member=Some(id.clone()) leads appearance id=button/> }.into_any()
-            }
-            MemberJob::Replace => {
-                let subject = DialogSubject::Plan(replacement(&id));
-                dialog_button(cluster, subject, words::REPLACE, appearance, format!("act-replace-{id}"))
-            }
-            MemberJob::Maintenance => {
-                let subject = DialogSubject::Maintenance(Some(id.clone()));
-                dialog_button(cluster, subject, MAINTENANCE, appearance, format!("act-maintenance-{id}"))
-            }
-        });
-        let menu = menu(cluster, &id, &name, leads, more);
+        let button =
+            first.map(|job| job_button(cluster, &id, leads, job, ButtonStyle::Small, "act"));
+        let menu = menu(cluster, &id, &name, leads, more, format!("more-{id}"));
         Some(view! {
             <div class="members-acts">
                 {button}
@@ -181,6 +168,42 @@ fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) -> AnyView {
         })
     };
     reactive_view(offer)
+}
+
+/// `prefix` makes the ID of the button unique on the page.
+pub(super) fn job_button(
+    cluster: LiveCluster,
+    id: &MemberId,
+    leads: bool,
+    job: MemberJob,
+    appearance: ButtonStyle,
+    prefix: &str,
+) -> AnyView {
+    let (subject, label, name) = match job {
+        MemberJob::Change(verb) => {
+            let button = format!("{prefix}-{}-{id}", verb.as_str());
+            let member = Some(id.clone());
+            return view! { <ActionButton cluster verb member leads appearance id=button/> }
+                .into_any();
+        }
+        MemberJob::Replace => (
+            DialogSubject::Plan(replacement(id)),
+            words::REPLACE,
+            "replace",
+        ),
+        MemberJob::Maintenance => (
+            DialogSubject::Maintenance(Some(id.clone())),
+            MAINTENANCE,
+            "maintenance",
+        ),
+    };
+    dialog_button(
+        cluster,
+        subject,
+        label,
+        appearance,
+        format!("{prefix}-{name}-{id}"),
+    )
 }
 
 #[cfg(test)]

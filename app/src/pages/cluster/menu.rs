@@ -24,6 +24,7 @@ pub fn menu(
     name: &str,
     leads: bool,
     verbs: Vec<Verb>,
+    element_id: String,
 ) -> AnyView {
     let mut items: Vec<AnyView> = verbs
         .into_iter()
@@ -32,7 +33,7 @@ pub fn menu(
     let maintenance = DialogSubject::Maintenance(Some(id.clone()));
     items.push(dialog_item(cluster, maintenance, MAINTENANCE));
     items.push(plan_item(cluster, replace(id.to_string())));
-    list(format!("more-{id}"), name, items)
+    list(element_id, name, items)
 }
 
 /// The plans that fit the cluster, and its rare changes.

@@ -10,9 +10,9 @@ use quorate_model::{Action, ClusterView, Issue, PictureMember, StepRecord};
 
 use super::{
     action_button::{ActionButton, ButtonStyle, plan_button},
-    inspector,
     live_cluster::LiveCluster,
     maintenance::open_maintenance,
+    member_panel,
     policy::policy,
 };
 use crate::{
@@ -234,7 +234,7 @@ fn advice(
             buttons.extend(job_button(cluster, job, ButtonStyle::Plain, id));
         }
         buttons.extend(member.map(|(id, name)| {
-            view! { <a class="button" href=inspector::address(&id) data-noscroll="true">{words::details_of(&name)}</a> }.into_any()
+            view! { <a class="button" href=member_panel::address(&id) data-noscroll="true">{words::details_of(&name)}</a> }.into_any()
         }));
         (!buttons.is_empty()).then(|| view! { <div class="head-actions">{buttons}</div> })
     });

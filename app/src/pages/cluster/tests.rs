@@ -7,8 +7,7 @@ use quorate_model::{
 };
 
 use super::{
-    head, inspector, live_cluster::LiveCluster, members, notices::notices, topology,
-    topology::Drawing,
+    head, live_cluster::LiveCluster, members, notices::notices, topology, topology::Drawing,
 };
 use crate::{
     live::{Live, PageState},
@@ -17,6 +16,7 @@ use crate::{
     session::UserSession,
 };
 
+mod member;
 mod policy;
 mod trouble;
 
@@ -328,17 +328,6 @@ fn stopped_member_in_maintenance_is_not_shown_as_a_failure() {
 }
 
 #[test]
-fn inspector_omits_values_the_backend_never_reports() {
-    let html = part(sample::view(), AccessRole::Admin, |cluster| {
-        view! { <inspector::Inspector cluster id="bao-eu2-b"/> }.into_any()
-    });
-    assert!(html.contains("bao-eu2-b.example:<span class=\"unbroken\">8201"));
-    assert!(html.contains("connection refused"));
-    assert!(html.contains("Reported leader"));
-    assert!(!html.contains("Next role"));
-}
-
-#[test]
 fn cluster_page_escapes_names() {
     let mut view = sample::view();
     let member = &mut view.members[1];
@@ -352,9 +341,7 @@ fn cluster_page_escapes_names() {
         graph(view.clone(), Drawing::ByRole),
         graph(view.clone(), Drawing::ByZone),
         issues(view.clone()),
-        part(view, AccessRole::Admin, |cluster| {
-            view! { <inspector::Inspector cluster id=MemberId::from(HOSTILE)/> }.into_any()
-        }),
+        member::panel(view, HOSTILE),
     ];
     for html in parts {
         assert!(!html.contains("<img"), "{html}");

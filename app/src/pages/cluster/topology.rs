@@ -10,8 +10,8 @@ use quorate_model::{ClusterView, LeaderStatus, MemberId, MemberState, MemberView
 
 use super::{
     graph_layout::GraphLayout,
-    inspector,
     live_cluster::{LiveCluster, LiveMember},
+    member_panel,
     members::sorted_member_ids,
 };
 use crate::{
@@ -297,7 +297,7 @@ impl CardContent {
 
 /// One member: name, role, state in words, and its zone or its lag as a line. Links to the member's details.
 fn card(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyView {
-    let href = inspector::address(id.as_str());
+    let href = member_panel::address(id.as_str());
     let member = LiveMember::of(cluster, id);
     let content = memo(move || member.with_view(CardContent::of));
     let age = age_now(Signal::derive(move || {

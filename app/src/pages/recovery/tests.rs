@@ -64,7 +64,8 @@ fn remedies_come_before_sources_steps_and_form() {
 
 #[test]
 fn refusal_or_missing_role_leaves_only_the_runbook() {
-    let healthy = page(|plan| plan.checks = vec![check(Level::Refuse, "n1 leads.")]);
+    let mut healthy = page(|plan| plan.checks = vec![check(Level::Refuse, "n1 leads.")]);
+    healthy.query.from = "n3".to_owned();
     let mut viewer = page(|_| ());
     viewer.preview = Some(Ok(ShownPlan::whole(
         recovery(PlanState::Proposed, 0),
@@ -106,4 +107,18 @@ fn unsupported_backend_has_only_its_text() {
     let html = body(&page);
     assert_contains(&html, &["demo has no quorum."]);
     assert!(!html.contains("<button"), "{html}");
+}
+
+#[test]
+fn refused_source_is_not_preselected() {
+    let mut page = page(|plan| plan.checks = vec![check(Level::Refuse, "Unseal n1.")]);
+    for (has_leader, text) in [(true, words::CHOOSE_SNAPSHOT), (false, "Unseal n1.")] {
+        page.options.has_leader = has_leader;
+        let html = body(&page);
+        assert_contains(&html, &[text, "recovery?from=n3"]);
+        assert!(
+            !html.contains("Chosen") && !html.contains("<button"),
+            "{html}"
+        );
+    }
 }

@@ -14,6 +14,7 @@ use crate::{
 
 const TAKE: Permission = Permission::Act(Verb::Snapshot);
 const RESTORE: Permission = Permission::Act(Verb::Recover);
+const BUTTON: &str = "button button-small";
 const MENU_ITEM: &str = "menu-item";
 
 /// Leads to the recovery page, which every user may read. With several clusters, it lists them first.
@@ -21,12 +22,7 @@ pub(super) fn recover(clusters: &[ListedCluster]) -> Option<AnyView> {
     let page = |cluster: &ListedCluster| recovery_path(cluster.name.as_str(), &[]);
     match clusters {
         [] => None,
-        [only] => Some(link(
-            page(only),
-            "button button-primary",
-            words::RECOVER,
-            None,
-        )),
+        [only] => Some(link(page(only), "button", words::RECOVER, None)),
         all => {
             let items = all
                 .iter()
@@ -50,36 +46,40 @@ pub(super) fn of_cluster(cluster: &ListedCluster, newest: Option<&SnapshotRow>) 
         let subject = DialogSubject::Change(Action::Snapshot);
         change_button(name, tags, subject, words::TAKE_NOW, label)
     });
-    let mut items = newest.map_or_else(Vec::new, |snapshot| of_snapshot(snapshot, tags, MENU_ITEM));
+    let restore = newest.and_then(|snapshot| restore(snapshot, tags));
+    let mut items = Vec::from_iter(newest.and_then(|snapshot| download(snapshot, tags, MENU_ITEM)));
     let page = recovery_path(name.as_str(), &[]);
     items.push(link(page, MENU_ITEM, words::RECOVER_THIS, None));
     let label = cluster_words::more_for(name.as_str());
     let menu = menu("menu", "⋯", Some(label), items);
-    view! { <div class="row-buttons">{take} {menu}</div> }.into_any()
+    view! { <div class="row-buttons">{restore} {take} {menu}</div> }.into_any()
 }
 
 /// The links to download and to restore a snapshot, for users who may do that.
-pub(super) fn of_snapshot(
-    snapshot: &SnapshotRow,
-    tags: &[String],
-    class: &'static str,
-) -> Vec<AnyView> {
+pub(super) fn of_snapshot(snapshot: &SnapshotRow, tags: &[String]) -> Vec<AnyView> {
+    let links = [restore(snapshot, tags), download(snapshot, tags, BUTTON)];
+    links.into_iter().flatten().collect()
+}
+
+fn download(snapshot: &SnapshotRow, tags: &[String], class: &'static str) -> Option<AnyView> {
     let cluster = &snapshot.cluster;
-    let at = snapshot.at.in_words();
-    let mut links = Vec::new();
-    if snapshot.is_file && is_allowed(Permission::DownloadSnapshot, cluster, tags) {
+    (snapshot.is_file && is_allowed(Permission::DownloadSnapshot, cluster, tags)).then(|| {
         // Without the attribute `download`, with which the browser would save a step-up page as the file.
         let file = path(&format!("/snapshots/{}/content", segment(&snapshot.id)));
-        let label = words::download_of(cluster.as_str(), &at);
-        links.push(link(file, class, words::DOWNLOAD, Some(label)));
-    }
+        let label = words::download_of(cluster.as_str(), &snapshot.at.in_words());
+        link(file, class, words::DOWNLOAD, Some(label))
+    })
+}
+
+fn restore(snapshot: &SnapshotRow, tags: &[String]) -> Option<AnyView> {
+    let cluster = &snapshot.cluster;
     let exists = snapshot.is_file || !snapshot.stored_in.is_empty();
-    if exists && snapshot.check != SnapshotCheck::Foreign && is_allowed(RESTORE, cluster, tags) {
+    let is_usable = exists && snapshot.check != SnapshotCheck::Foreign;
+    (is_usable && is_allowed(RESTORE, cluster, tags)).then(|| {
         let page = recovery_path(cluster.as_str(), &[("from_snapshot", snapshot.id.clone())]);
-        let label = words::restore_of(cluster.as_str(), &at);
-        links.push(link(page, class, words::RESTORE, Some(label)));
-    }
-    links
+        let label = words::restore_of(cluster.as_str(), &snapshot.at.in_words());
+        link(page, BUTTON, words::RESTORE, Some(label))
+    })
 }
 
 /// Only the server has these targets.

@@ -49,8 +49,8 @@ impl Monitor {
         Ok(page.map(|event| text::activity_item(&event)))
     }
 
-    /// The sentence and the lanes of a period; without `to`, it ends now. A group has the lane of its
-    /// program.
+    /// The sentence and the lanes of a period; without `to`, it ends now and begins no earlier than the
+    /// first record. A group has the lane of its program.
     ///
     /// # Errors
     /// `NotFound` also for clusters `operator` may not see; `Store`.
@@ -78,6 +78,10 @@ impl Monitor {
                 samples.entry(name).or_default();
             }
         }
+        let from = match to {
+            None => activity::fitted_start(&samples, from, end),
+            Some(_) => from,
+        };
         Ok(activity::overview(&samples, from, end, to.is_none()))
     }
 

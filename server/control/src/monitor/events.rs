@@ -24,7 +24,7 @@ use crate::{Page, Result};
 mod groups;
 
 /// Events per cluster in memory.
-const IN_MEMORY: usize = 200;
+pub(super) const IN_MEMORY: usize = 200;
 /// Retained events per group in the store: there may be thousands of groups.
 const RETAINED_PER_GROUP: u32 = 500;
 /// Retained events of all groups of one program in the store: about 4 MB.

@@ -12,6 +12,7 @@ use parking_lot::{Mutex, RwLock};
 use quorate_audit_log::Intent;
 use quorate_domain::{
     health::{ClusterState, Memory},
+    member_history::MemberHistory,
     view::render,
 };
 use quorate_driver_api::{Applied, Driver, Receipt, SnapshotTarget};
@@ -105,6 +106,8 @@ pub(crate) struct ClusterMonitor {
     /// The running snapshot; it does not take the cluster's slot for changes.
     pub(crate) running_snapshot: Mutex<Option<ChangeId>>,
     pub(crate) state: RwLock<ClusterState>,
+    /// Apart from `state`, which plans copy.
+    pub(super) member_history: Mutex<MemberHistory>,
     summary: Mutex<Option<PollSummary>>,
     last_membership: Mutex<Option<Membership>>,
     outside_changes: other_writers::OutsideChanges,
@@ -166,6 +169,7 @@ impl ClusterMonitor {
             decision_lock: tokio::sync::Mutex::new(()),
             running_snapshot: Mutex::new(None),
             state: RwLock::new(state),
+            member_history: Mutex::default(),
             summary: Mutex::new(known.summary),
             last_membership: Mutex::new(known.membership),
             outside_changes: other_writers::OutsideChanges::default(),

@@ -20,6 +20,9 @@ pub struct Snapshot {
     pub change: ChangeId,
     /// The schedule that took it; `None` if a user did.
     pub schedule: Option<String>,
+    /// The plan that took it as a safety copy, before a recovery or an upgrade.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan: Option<String>,
     pub at: Timestamp,
     /// Size and SHA-256 before encryption.
     pub bytes: Option<u64>,

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use quorate_database::free_bytes;
 use quorate_domain::text::{grouped, listed, size};
 use quorate_driver_api::{Exchange, SnapshotReceipt, SnapshotTarget};
+use quorate_model::PartOf;
 use quorate_object_storage::Digest;
 
 use super::{
@@ -195,6 +196,10 @@ impl Snapshots {
         let change = running.change();
         let requester = change.as_ref().map(|change| &change.requested_by);
         let schedule = requester.and_then(schedule_of);
+        let plan = match change.as_ref().and_then(|change| change.part_of.as_ref()) {
+            Some(PartOf::Plan(id)) => Some(id.clone()),
+            Some(PartOf::Maintenance(_)) | None => None,
+        };
         let storage = change.map(|change| change.storage);
         let storage = storage.filter(|_| file.is_some()).unwrap_or_default();
         let snapshot = Snapshot {
@@ -202,6 +207,7 @@ impl Snapshots {
             cluster: running.monitor.name().clone(),
             change: running.id.clone(),
             schedule,
+            plan,
             at: running.now(),
             bytes: receipt.bytes,
             sha256: receipt.sha256,

@@ -199,6 +199,8 @@ async fn activity_of_hidden_clusters_is_not_listed() {
         };
         let refused = monitor.activity(&stranger, &query).await;
         assert!(matches!(refused, Err(ControlError::NotFound { .. })));
+        let member = monitor.member_details(&stranger, name, &"n1".into()).await;
+        assert_eq!(member.unwrap_err().problem().status, 404);
         let refused = monitor.activity_overview(&stranger, Some(name), from, None);
         assert!(matches!(refused.await, Err(ControlError::NotFound { .. })));
     }

@@ -19,6 +19,7 @@ const READ_ONLY: &[&str] = &[
     "monitor.registration",
     "monitor.refresh",
     "monitor.ticks",
+    "monitor.member_details",
     "monitor.events",
     "monitor.activity",
     "monitor.activity_overview",

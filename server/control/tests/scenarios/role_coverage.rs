@@ -120,6 +120,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "monitor.registration",
             "monitor.refresh",
             "monitor.ticks",
+            "monitor.member_details",
             "monitor.events",
             "monitor.activity",
             "monitor.activity_overview",

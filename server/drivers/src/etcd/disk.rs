@@ -48,10 +48,15 @@ pub(super) struct Disk {
     /// The writes up to the last result.
     judged: Option<Writes>,
     slow: Option<(Duration, Instant)>,
+    /// The writes up to the last reading.
+    read: Option<Writes>,
+    mean: Option<Duration>,
 }
 
 impl Disk {
     pub fn update(&mut self, total: Writes) {
+        let new = self.read.replace(total).and_then(|read| total.since(read));
+        self.mean = new.and_then(|new| new.time.checked_div(u32::try_from(new.all).ok()?));
         let recent = self.judged.and_then(|judged| total.since(judged));
         if recent.is_some_and(|recent| recent.all < FEWEST_WRITES) {
             return;
@@ -62,6 +67,11 @@ impl Disk {
             let mean = recent.time.checked_div(u32::try_from(slow).ok()?)?;
             (slow > recent.fast).then(|| (mean, Instant::now()))
         });
+    }
+
+    /// The mean time of the writes between the last two readings.
+    pub const fn mean_write(&self) -> Option<Duration> {
+        self.mean
     }
 
     /// How long a write takes, if most recent ones were slow.
@@ -77,6 +87,21 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+
+    #[test]
+    fn mean_covers_only_new_writes() {
+        let mut disk = Disk::default();
+        let means = [(100, 900), (104, 912), (104, 912), (2, 5)].map(|(all, milliseconds)| {
+            let time = Duration::from_millis(milliseconds);
+            disk.update(Writes {
+                all,
+                fast: all,
+                time,
+            });
+            disk.mean_write()
+        });
+        assert_eq!(means, [None, Some(Duration::from_millis(3)), None, None]);
+    }
 
     #[test]
     fn disk_is_slow_while_most_recent_writes_are() {

@@ -333,6 +333,8 @@ pub(super) fn report(survey: &Survey, observation: &mut Observation) {
             .disk
             .slow_write()
             .and_then(|time| time.as_millis().try_into().ok());
+        let mean_write = reading.disk.mean_write().filter(|_| !reading.is_incomplete);
+        says.disk_sync_us = mean_write.and_then(|time| time.as_micros().try_into().ok());
         // The reading may be older than the end of the defragmentation.
         if reading.is_defragmenting && node.response.status == Some(ResponseStatus::Timeout) {
             node.response.blockage = Some(Blockage::Defragmentation);

@@ -13,6 +13,7 @@ use futures::TryStreamExt as _;
 use quorate_app::{
     base::segment,
     components::change_dialog::draft::non_empty,
+    initial_data::InitialData,
     live::ShownPlan,
     pages::recovery::{RecoveryPage, RecoveryQuery, StartForm},
     words::{actions, recovery as words},
@@ -35,7 +36,7 @@ pub async fn page(
     headers: HeaderMap,
 ) -> Response {
     let page = gather(&console, &operator, &cluster, query).await;
-    respond(&console, &headers, &cluster, page)
+    respond(&console, &operator, &headers, &cluster, page).await
 }
 
 pub async fn start(
@@ -57,7 +58,7 @@ pub async fn start(
     let page = gather(&console, &operator, &cluster, query).await;
     let rejected = Some((form, problem));
     let page = page.map(|page| RecoveryPage { rejected, ..page });
-    respond(&console, &headers, &cluster, page)
+    respond(&console, &operator, &headers, &cluster, page).await
 }
 
 async fn submit(
@@ -127,8 +128,9 @@ async fn gather(
     })
 }
 
-fn respond(
+async fn respond(
     console: &Console,
+    operator: &Operator,
     headers: &HeaderMap,
     cluster: &str,
     page: Result<RecoveryPage, ControlError>,
@@ -139,11 +141,20 @@ fn respond(
     };
     let status = page.rejected.as_ref().map(|(_, problem)| problem.status);
     let status = status.and_then(|status| StatusCode::from_u16(status).ok());
+    // A path without live content of its own gives only the navigation.
+    let initial = InitialData::gather(
+        &console.control,
+        Some(operator),
+        &console.base,
+        "/recovery",
+        headers,
+    )
+    .await;
     let frame = frame(console, headers);
     html(
         status.unwrap_or(StatusCode::OK),
         &frame,
-        page.render(&frame),
+        page.render(&frame, initial),
     )
 }
 

@@ -102,7 +102,8 @@ async fn send(console: &Console, mut content: StreamContent, first: String, send
     let mut is_open = first.is_empty() || sender.send(Ok(first.into())).await.is_ok();
     let mut pulse = tokio::time::interval(PULSE);
     pulse.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    while is_open {
+    // Without the database, the client reconnects and gets the reason.
+    while is_open && console.control.is_active() {
         match (content.check_access)().await {
             Ok(()) => {}
             Err(End::Broken) => return,

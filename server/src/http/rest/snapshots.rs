@@ -52,6 +52,7 @@ fn response(snapshot: Snapshot) -> SnapshotResponse {
         cluster: snapshot.cluster,
         change: snapshot.change,
         schedule: snapshot.schedule,
+        plan: snapshot.plan,
         at: snapshot.at,
         bytes: snapshot.bytes,
         sha256: snapshot.sha256,

@@ -73,7 +73,8 @@ async fn lost_database_is_notified_and_polling_continues() {
             .contains("Check PostgreSQL")
     );
     for instance in [pair.api(0), pair.api(1)] {
-        assert_eq!(instance.probe("/readyz").await.0, 503);
+        let (status, problem) = instance.probe("/readyz").await;
+        assert_eq!((status, &problem["code"]), (503, &json!("database-down")));
         assert_eq!(instance.probe("/healthz").await.0, 200);
     }
     let change =

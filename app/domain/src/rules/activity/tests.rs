@@ -346,3 +346,19 @@ fn digest_omits_issue_of_a_moment() {
     let happened = vec![(0, raised()), (2, ended()), (60, raised()), (90, ended())];
     assert_eq!(digest_ids(happened), [4, 3]);
 }
+
+#[test]
+fn period_begins_with_the_first_record() {
+    let start = |firsts: &[i64]| {
+        let lanes = firsts.iter().map(|first| {
+            let sample = StateSample::gap(Timestamp::from_unix_ms(*first));
+            (ClusterName(first.to_string()), vec![sample])
+        });
+        let [from, to] = [100, 200].map(Timestamp::from_unix_ms);
+        fitted_start(&lanes.collect(), from, to).unix_ms()
+    };
+    assert_eq!(start(&[180, 150]), 150);
+    assert_eq!(start(&[180, 20]), 100);
+    assert_eq!(start(&[200]), 100);
+    assert_eq!(start(&[]), 100);
+}

@@ -9,9 +9,9 @@ use quorate_model::{
     Observation, ResponseStatus, Timestamp,
 };
 
-use super::{ClusterMonitor, PollResult, group_monitors::record_bulk_events};
+use super::{ClusterMonitor, POLL_TIMEOUT, PollResult, group_monitors::record_bulk_events};
 use crate::{
-    Monitor,
+    Monitor, milliseconds,
     monitor::{cluster_metrics, poll_summary::PollSummary},
     wording,
 };
@@ -45,6 +45,11 @@ pub(super) fn apply_observation(
     }
     let mut sample = sample_of(&view, now);
     let next_within = monitor.intervals().longest();
+    if let Some(poll) = &monitor.state.read().observation {
+        // One late poll is no gap.
+        let within_ms = milliseconds(2 * (next_within + POLL_TIMEOUT));
+        monitor.member_history.lock().record(&view, poll, within_ms);
+    }
     // The lane and the events must agree on how long the quorum was lost.
     let lacks_quorum = |summary: &PollSummary| summary.still_lacks_quorum(view.verdict);
     if monitor.summary.lock().as_ref().is_some_and(lacks_quorum) {
