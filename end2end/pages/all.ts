@@ -16,4 +16,4 @@ export const PAGES: [path: string, heading: RegExp][] = [
 ];
 
 /** Pages with a form and no live data. Those that need a link or a request are checked by their journeys. */
-export const FORMS = ["/access/passkeys", "/access/erase", "/audit/acknowledge", "/clusters/demo/recovery"];
+export const FORMS = ["/access/passkeys", "/access/erase", "/device", "/audit/acknowledge", "/clusters/demo/recovery"];

@@ -3,6 +3,8 @@
 import { mkdirSync } from "node:fs";
 import { expect, test, type BrowserContext, type Page } from "@playwright/test";
 import { until } from "../clusters/program.ts";
+import { checkAccessibility } from "../console/accessibility.ts";
+import { JumpHost } from "./jump_host.ts";
 import { ProxySetup, type ProxyKind } from "./setup.ts";
 import { liveStatus, signOut, withoutSharedWorker } from "../pages/frame.ts";
 
@@ -71,6 +73,43 @@ export function journeys(kind: ProxyKind) {
       }
     });
 
+    test("quorate login works from a jump host", async ({ page }, info) => {
+      const host = await JumpHost.start(folderOf(info, "jump-host"), setup.port);
+      try {
+        const login = host.spawn("login", setup.address, "--ca-file", setup.certificate);
+        const code = await login.until("the code", (lines) => lines.join(" ").match(/[A-Z]{4}-[A-Z]{4}/)?.[0]);
+        expect(login.lines[0]).toBe(`Open ${setup.address}/device and enter this code:`);
+        const enterCode = async () => {
+          await page.getByLabel("Code").fill(code);
+          await page.getByRole("button", { name: "Continue" }).click();
+        };
+        await signIn(page, setup, "/device", "anna");
+        await enterCode();
+        await expect(page.getByText("127.0.0.2", { exact: true })).toBeVisible();
+        await expect(page.getByText("Your browser has another address")).toBeVisible();
+        if (kind.name === "nginx") await checkAccessibility(page, "login-question");
+        await page.getByRole("button", { name: "Approve" }).click();
+        await login.ended;
+        expect(login.lines.at(-1)).toBe(`Signed in to ${setup.address}/ as anna for 12 hours.`);
+
+        // It remembers the URL and the certificate.
+        expect(await host.run("ctl", "clusters")).toContain("blue");
+        const headers = { authorization: `Bearer ${host.token()}` };
+        expect((await setup.request("/api/v1/audit", { headers })).status).toBe(403);
+        await page.getByRole("link", { name: "Show sessions" }).click();
+        await expect(page.getByRole("row", { name: /Command line/ })).toContainText("127.0.0.2");
+        await page.goto(`${setup.address}/device`);
+        await enterCode();
+        await expect(page.getByText("This code is wrong, used or expired.")).toBeVisible();
+        if (kind.name === "nginx") await checkAccessibility(page, "login-code");
+
+        expect(await host.run("logout")).toContain("Signed out");
+        expect((await setup.request("/api/v1/audit", { headers })).status).toBe(401);
+      } finally {
+        await host.stop();
+      }
+    });
+
     test("maps groups to roles with scripts off", async ({ browser }) => {
       for (const [person, word] of [["anna", "operator"], ["wim", "viewer"], ["eve", undefined]] as const) {
         const context = await browser.newContext({ ignoreHTTPSErrors: true, javaScriptEnabled: false });
@@ -124,7 +163,8 @@ export function journeys(kind: ProxyKind) {
       const data = await setup.request("/events?page=fleet", { headers: { "sec-fetch-mode": "cors", cookie } });
       expect([302, 303, 307, 401]).toContain(data.status);
       const log = JSON.parse((await setup.rest("GET", "/audit?limit=1000")).body);
-      expect(log.items.map((entry: any) => entry.action)).toContain("sign_out");
+      const ofBrowsers = log.items.filter((entry: any) => !entry.source.session?.startsWith("login-"));
+      expect(ofBrowsers.map((entry: any) => entry.action)).toContain("sign_out");
     });
 
     test("works without a base path", async ({ page }, info) => {

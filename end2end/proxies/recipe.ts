@@ -27,6 +27,8 @@ export function certificate(folder: string): { certificate: string; key: string 
     [
       "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2",
       "-subj", "/CN=raft.example", "-addext", "subjectAltName=DNS:raft.example",
+      // `quorate login` refuses the certificate of an authority as that of a server.
+      "-addext", "basicConstraints=critical,CA:FALSE",
       "-keyout", made.key, "-out", made.certificate,
     ],
     { stdio: "ignore", timeout: 60_000 },

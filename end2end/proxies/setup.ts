@@ -48,6 +48,8 @@ export class ProxySetup {
     readonly openId: OpenId,
     readonly signOnService: OAuth2Proxy | undefined,
     readonly token: string,
+    /** The file with the certificate of the proxy. */
+    readonly certificate: string,
     private readonly programs: Program[],
   ) {}
 
@@ -95,7 +97,7 @@ export class ProxySetup {
       const proxy = kind.start(place);
       programs.push(proxy);
       const proxyEnded = endOf(proxy);
-      const setup = new ProxySetup(kind, port, mount, `${outside}${mount}`, openId, signOnService, lines.at(-1)!, programs);
+      const setup = new ProxySetup(kind, port, mount, `${outside}${mount}`, openId, signOnService, lines.at(-1)!, cert, programs);
       await until(`${kind.name} answers`, async () => {
         proxyEnded(kind.name, folder);
         try {

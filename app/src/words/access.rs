@@ -38,8 +38,8 @@ pub fn sign_in_problem(code: &str) -> (&'static str, &'static str) {
             "Ask an administrator for a new one.",
         ),
         "not-signed-in" => (
-            "Your session has ended.",
-            "Sign in again to return to your page.",
+            "You are not signed in.",
+            "Sign in to continue to your page.",
         ),
         "cross-site" => (
             "The request came from another site and was rejected.",

@@ -22,6 +22,7 @@ fn quorate(arguments: &[&str], environment: &[(&str, &str)]) -> Output {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command
         .args(arguments)
+        .env("XDG_CONFIG_HOME", "/nonexistent")
         .env_remove("QUORATE_URL")
         .env_remove("QUORATE_TOKEN");
     command

@@ -39,6 +39,7 @@ mod health;
 mod killed_changes;
 mod listeners;
 mod load;
+mod login;
 mod maintenance;
 mod malformed_requests;
 mod monitoring;

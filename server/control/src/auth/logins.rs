@@ -269,6 +269,13 @@ impl Access {
             return Err(ControlError::LoginEnded);
         };
         if self.role_mapping.is_some() {
+            // Local accounts no longer sign in after a change of the mode.
+            if matches!(
+                owner.actor.means,
+                AuthMethod::Password | AuthMethod::SignInLink
+            ) {
+                return Err(ControlError::LoginEnded);
+            }
             // A proxy may grant less to one device than to another. The login gains nothing from the others.
             grants.retain(|grant| is_covered(&owner.grants, grant));
         }

@@ -3,7 +3,7 @@
 use quorate_control::{Control, ControlError, everywhere};
 use quorate_model::{
     AccessRole, AuthMethod, Secret, Source,
-    audit::{EntryKind, Outcome},
+    audit::{EntryKind, Filter, Outcome},
 };
 use quorate_test_base::wait;
 
@@ -187,6 +187,47 @@ async fn password_guessing_is_throttled_and_audited() {
     );
     let home = fixture.sign_in("ada", PASSWORD, &source("10.0.0.1")).await;
     assert!(home.is_ok(), "the owner elsewhere is not locked out");
+
+    let log = &fixture.control.audit_log;
+    let mut entries = log
+        .entries(&fixture.machine(), &Filter::default(), 0, 1_000)
+        .await
+        .unwrap()
+        .items;
+    entries.retain(|entry| entry.source.address() == "10.66.0.1");
+    for entry in &entries {
+        assert_eq!(
+            (entry.action.as_str(), entry.outcome),
+            ("sign_in", Some(Outcome::Failed))
+        );
+    }
+    let count = |why: &str| {
+        let text = format!("Sign-in as ada failed: {why}.");
+        entries.iter().filter(|entry| entry.text == text).count()
+    };
+    assert!(count("wrong name or password") >= 4);
+    assert!(count("too many attempts") >= 1);
+    let recorded = serde_json::to_string(&entries).unwrap();
+    assert!(!recorded.contains("guess") && !recorded.contains(PASSWORD));
+}
+
+#[tokio::test]
+async fn invitation_ends_with_either_account() {
+    let fixture = AccountFixture::open().await;
+    let accounts = &fixture.control.accounts;
+    fixture.create_account("root", AccessRole::Admin).await;
+    let ada = fixture.create_account("ada", AccessRole::Admin).await;
+    for (invited, disabled) in [("bob", "bob"), ("eve", "ada")] {
+        let grants = everywhere(&[AccessRole::Viewer]);
+        let (_, link) = accounts.create(&ada, invited, grants).await.unwrap();
+        assert!(accounts.of_link(&link).await.unwrap().is_some());
+        accounts
+            .disable(&fixture.machine(), disabled)
+            .await
+            .unwrap();
+        accounts.enable(&fixture.machine(), disabled).await.unwrap();
+        assert!(accounts.of_link(&link).await.unwrap().is_none());
+    }
 }
 
 #[tokio::test]

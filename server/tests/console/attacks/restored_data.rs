@@ -124,6 +124,7 @@ async fn restore_suspends_access_until_confirmed_on_server() {
         let set = console.post("/password").header("cookie", &session);
         set.form(&[("new", PASSWORD)]).send().await.unwrap();
         let viewer = console.session(AccessRole::Viewer).await;
+        let login = crate::login::log_in(&console.address, &viewer).await;
         let remove_access = async |console: &Running| {
             let accounts = &console.control.accounts;
             accounts.revoke_token(&machine, "old-deploy").await.unwrap();
@@ -161,8 +162,10 @@ async fn restore_suspends_access_until_confirmed_on_server() {
             assert!(listed.contains(name), "{listed}");
         }
         assert_suspended(&console, &token).await;
+        assert_suspended(&console, &login).await;
         assert_eq!(std::fs::read_to_string(&file).unwrap(), copied);
         run_documented(CONFIRM, console.data.path());
+        assert_eq!(read_status(&console, &login).await, 401);
         assert_eq!(read_status(&console, &leaked).await, 401);
         assert_eq!(change(&console, &token).await.0, 202);
         for request in [

@@ -276,3 +276,30 @@ async fn stop_saves_checked_time() {
     let _stopped = console.stopped().await;
     assert!(saved() > at_start);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn links_last_as_long_as_printed() {
+    let site = Site::new("");
+    let clock = FakeClock::ahead_by(0);
+    site.account(ADMIN, AccessRole::Admin).await;
+    let program = site.start(&clock.export_command()).await;
+    for (command, life, seconds) in [
+        (
+            &["user", "add", "new", "--role", "viewer"][..],
+            "7 days",
+            7 * DAY_SECONDS,
+        ),
+        (&["user", "link", "new"], "7 days", 7 * DAY_SECONDS),
+        (&["user", "link", ADMIN], "15 minutes", 900),
+    ] {
+        clock.set_ahead_by(0);
+        let printed = run(&site, &clock, command);
+        assert!(printed.contains(life), "{command:?}");
+        let path = printed[printed.find("/sign-in/link/").unwrap()..].trim();
+        for (ahead, status) in [(seconds - 120, 200), (seconds + 2, 303)] {
+            clock.set_ahead_by(ahead);
+            let page = client().get(format!("{}{path}", program.address));
+            assert_eq!(page.send().await.unwrap().status(), status, "{command:?}");
+        }
+    }
+}

@@ -18,6 +18,7 @@ use reqwest::{Client, RequestBuilder, Response};
 use serde_json::json;
 
 use super::recorded;
+use crate::login::{Attempt, status};
 
 const REASON: &str = "the provider is away";
 /// The browser's end of a tunnel (`ssh -L 8443:…`).
@@ -482,4 +483,22 @@ fn emergency_socket_path_must_be_absolute() {
         assert!(error.starts_with(key), "{error}");
     }
     assert!(Configuration::parse("", []).unwrap().break_glass.is_none());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn emergency_session_approves_no_login() {
+    let setup = BreakGlassSetup::start().await;
+    let session = setup.sign_in().await;
+    assert_eq!(
+        status(setup.post("/api/v1/login").json(&json!({}))).await,
+        400
+    );
+    let attempt = Attempt::start(&setup.console.address).await;
+    let approval = setup
+        .post("/device")
+        .header("origin", TUNNEL)
+        .header("cookie", session);
+    let form = [("code", attempt.code()), ("decision", "approve")];
+    assert_eq!(status(approval.form(&form)).await, 400);
+    assert_eq!(attempt.poll().await["state"], "pending");
 }

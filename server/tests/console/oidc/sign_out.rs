@@ -10,7 +10,10 @@ use super::{
     location,
     provider::{CLIENT, now},
 };
-use crate::assertions::Signer;
+use crate::{
+    assertions::Signer,
+    login::{log_in, read_status},
+};
 
 impl OidcSetup {
     pub(super) async fn send_logout_token(&self, token: &str) -> u16 {
@@ -269,4 +272,18 @@ async fn page_notes_missing_provider_sign_out() {
             .unwrap()
             .contains("not of your sign-in provider")
     );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn back_channel_logout_ends_login() {
+    let setup = OidcSetup::start().await;
+    let address = &setup.console.address;
+    let token = log_in(address, &setup.session_with_sid("s-1").await).await;
+    for (sid, expected) in [("s-2", 200), ("s-1", 401)] {
+        assert_eq!(
+            setup.send_logout_token(&setup.logout_token_for(sid)).await,
+            200
+        );
+        assert_eq!(read_status(address, &token).await, expected);
+    }
 }

@@ -18,7 +18,10 @@ use quorate_test_console::console::{Events, Form as _, Running, cookie, json as 
 use reqwest::RequestBuilder;
 use serde_json::json;
 
-use crate::assertions::{Signer, claims};
+use crate::{
+    assertions::{Signer, claims},
+    login::{Attempt, log_in, read_status, status},
+};
 
 const SECRET: &str = "a-secret-of-the-proxy";
 const GRANTS: &str = r#"
@@ -392,4 +395,52 @@ async fn stream_ends_when_its_assertion_expires() {
         .header("x-assertion", signer.token(&claims(now)));
     let html = page.send().await.unwrap().text().await.unwrap();
     assert!(html.contains("Sign-on proxy") && html.contains("anna@example.com"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn login_loses_groups_and_gains_none() {
+    let console = by_headers(&format!("{TRUST_LOCALHOST}\ndenied_groups = [\"left\"]")).await;
+    let visit = async |groups: &str| {
+        console
+            .get("/device")
+            .by_proxy("anna", groups)
+            .send()
+            .await
+            .unwrap()
+    };
+    let log_in = async |groups: &str| {
+        let attempt = Attempt::start(&console.address).await;
+        let approval = attempt.approval(&cookie(&visit(groups).await));
+        assert_eq!(status(approval.by_proxy("anna", groups)).await, 200);
+        attempt.token().await
+    };
+    // 409: permitted, but outdated.
+    let promote = |token: &str| {
+        let body =
+            json!({ "action": "promote", "member": "n4", "revision": "stale", "reason": "test" });
+        status(
+            console
+                .call("POST", "/api/v1/clusters/sim/changes")
+                .bearer_auth(token)
+                .json(&body),
+        )
+    };
+    let watcher = log_in("watchers").await;
+    let operator = log_in("watchers,ops").await;
+    assert_eq!(promote(&operator).await, 409);
+    assert_eq!(promote(&watcher).await, 403);
+    visit("watchers").await;
+    assert_eq!(promote(&operator).await, 403);
+    visit("watchers,ops,left").await;
+    assert_eq!(promote(&operator).await, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn local_login_ends_when_proxy_takes_over() {
+    let console = Running::start().await;
+    let token = log_in(&console.address, &console.session(AccessRole::Admin).await).await;
+    let (_folder, text) = headers_mode(TRUST_LOCALHOST);
+    let parts = console.stopped().await;
+    let console = Running::on(parts, |settings| settings.identity = identity(&text)).await;
+    assert_eq!(read_status(&console.address, &token).await, 401);
 }
