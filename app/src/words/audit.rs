@@ -201,14 +201,14 @@ pub struct ExportChoice {
 /// File formats, each with its label and its purpose.
 pub const FILES: [ExportChoice; 5] = [
     ExportChoice {
-        format: "pdf",
-        label: "PDF report",
-        purpose: "To read and to file",
+        format: "zip",
+        label: "Report with proof",
+        purpose: "A PDF and its signed bundle, in one ZIP file",
     },
     ExportChoice {
         format: "bundle",
         label: "Signed bundle",
-        purpose: "To verify with quorate audit verify",
+        purpose: "Only the entries and their signatures",
     },
     ExportChoice {
         format: "csv",

@@ -3,7 +3,8 @@
 use super::figures;
 
 /// Recorded names and their labels, in display order.
-const FIELDS: [(&str, &str); 30] = [
+const FIELDS: [(&str, &str); 31] = [
+    ("job", "Job"),
     ("sentence", "Summary"),
     ("verdict", "Status"),
     ("action", "Action"),

@@ -1,11 +1,12 @@
-//! The title page: what the report covers, whether the log is complete, and where to find what.
+//! The title page: recoveries and other exceptions, what the report covers, whether the log is complete, and where to find what.
 
 use quorate_model::audit::Filter;
 
 use crate::{
-    ReportContext, ReportData,
-    layout::{Anchor, Body, Layout, TextRun},
-    sheet::{Colour, LINE, MARGIN, MEASURE, OK, WARN},
+    ReportContext, ReportData, exceptions,
+    layout::{Anchor, Body, Cell, Layout, TextRun},
+    rows::Exception,
+    sheet::{BAD, Colour, INK, LINE, MARGIN, MEASURE, OK, WARN},
     words::{Words, number},
 };
 
@@ -14,7 +15,35 @@ const MAX_CLUSTERS: usize = 8;
 /// Maximum length of a filter value: the last page has it in full.
 const MAX_VALUE: usize = 120;
 
-pub fn write(layout: &mut Layout, data: &ReportData, context: &ReportContext<'_>, body: &Body) {
+/// How many of these exceptions fit on the page, found by trying. `layout` must be empty, and stays so.
+pub fn fitting_rows(
+    layout: &mut Layout,
+    data: &ReportData,
+    context: &ReportContext<'_>,
+    rows: &[Vec<Cell>],
+) -> usize {
+    const MAX_ROWS: usize = 10;
+    let fits = |count: &usize| {
+        // Leaves room for the notice about them.
+        layout.faces.uncovered = 1;
+        let (first, rest) = rows.split_at(*count);
+        write(layout, data, context, first, rest.len());
+        let pages = layout.pages();
+        layout.take();
+        layout.faces.uncovered = 0;
+        pages == 1
+    };
+    (1..=rows.len().min(MAX_ROWS)).rev().find(fits).unwrap_or(0)
+}
+
+/// `rows` are the exceptions for this page, and `more` of them follow on the next.
+pub fn write(
+    layout: &mut Layout,
+    data: &ReportData,
+    context: &ReportContext<'_>,
+    rows: &[Vec<Cell>],
+    more: usize,
+) {
     let words = layout.words;
     layout.turn();
     layout.mark(words.title());
@@ -24,14 +53,44 @@ pub fn write(layout: &mut Layout, data: &ReportData, context: &ReportContext<'_>
         (1.., 0) => words.rest_of_log(context.removed + 1, size),
         _ => words.scope(data.shown, size),
     };
-    layout.paragraph(&TextRun::new(sentence).sized(12.0));
-    layout.space(16.0);
-    figures(layout, data);
-    layout.space(18.0);
-    facts(layout, data, context);
+    layout.paragraph(&TextRun::new(sentence).sized(10.5));
     layout.space(10.0);
+    figures(layout, data);
+    layout.space(14.0);
+    layout.paragraph(&TextRun::new(words.exceptions()).bold().sized(11.5));
+    layout.space(2.0);
+    layout.paragraph(&TextRun::new(absent_exceptions(words, data, context.filter)).sized(9.0));
+    if more > 0 {
+        let notice = TextRun::new(words.on_next_page(more));
+        layout.paragraph(&notice.bold().sized(9.0).coloured(BAD));
+    }
+    exceptions::table(layout, rows);
+    facts(layout, data, context);
+    layout.space(8.0);
     completeness(layout, data, context);
-    contents(layout, body);
+}
+
+/// Names the kinds that did not occur. A filter that may hide some permits no such statement.
+fn absent_exceptions(words: Words, data: &ReportData, filter: &Filter) -> String {
+    let others = Filter {
+        from: None,
+        to: None,
+        cluster: None,
+        ..filter.clone()
+    };
+    if others != Filter::default() {
+        return words.filter_hides_exceptions().to_owned();
+    }
+    let sentence = |kind: Exception| match kind {
+        Exception::Emergency if filter.cluster.is_some() => Some(words.filter_hides_sign_ins()),
+        _ if data.count_of(kind) > 0 => None,
+        Exception::Recovery => Some(words.no_recovery()),
+        Exception::Forced => Some(words.nothing_forced()),
+        Exception::Emergency => Some(words.no_emergency()),
+    };
+    let kinds = [Exception::Recovery, Exception::Forced, Exception::Emergency];
+    let sentences: Vec<&str> = kinds.into_iter().filter_map(sentence).collect();
+    sentences.join(" ")
 }
 
 fn head(layout: &mut Layout, data: &ReportData) {
@@ -42,16 +101,16 @@ fn head(layout: &mut Layout, data: &ReportData) {
     }
     let brand = TextRun::new("Quorate").bold().sized(12.0);
     layout.place(page, MARGIN + 28.0, 71.2, &brand, Anchor::Start);
-    layout.y = 118.0;
-    layout.paragraph(&TextRun::new(words.title()).bold().sized(28.0));
+    layout.y = 88.0;
+    layout.paragraph(&TextRun::new(words.title()).bold().sized(24.0));
     if let (Some((_, from)), Some((_, to))) = (data.first, data.last) {
         let days = match (from.day(), to.day()) {
             (first, last) if first == last => first,
             (first, last) => words.time_from_to(&first, &last),
         };
-        layout.paragraph(&TextRun::new(days).sized(14.0).muted());
+        layout.paragraph(&TextRun::new(days).sized(12.0).muted());
     }
-    layout.space(14.0);
+    layout.space(4.0);
 }
 
 /// The number of rows in the most important tables.
@@ -60,19 +119,32 @@ fn figures(layout: &mut Layout, data: &ReportData) {
     const GAP: f32 = 14.0;
     let words = layout.words;
     let figures = [
-        (data.changes.total, words.changes()),
-        (data.access.total, words.access()),
-        (data.refusals.total, words.refusals()),
-        (data.sign_ins.total, words.sign_ins()),
+        (data.count_of(Exception::Recovery), words.recoveries(), BAD),
+        (
+            data.count_of(Exception::Forced),
+            words.forced_actions(),
+            BAD,
+        ),
+        (
+            data.count_of(Exception::Emergency),
+            words.emergency_actions(),
+            BAD,
+        ),
+        (data.jobs.total, words.jobs(), INK),
+        (data.access.total, words.access(), INK),
     ];
-    let (top, width) = (layout.y, (MEASURE - 3.0 * GAP) / 4.0);
-    for ((count, label), column) in figures.into_iter().zip([0.0, 1.0, 2.0, 3.0]) {
+    let (top, width) = (layout.y, (MEASURE - 4.0 * GAP) / 5.0);
+    for ((count, label, colour), column) in figures.into_iter().zip([0.0, 1.0, 2.0, 3.0, 4.0]) {
+        let colour = if count == 0 { INK } else { colour };
         let x = MARGIN + (width + GAP) * column;
         if let Some(sheet) = layout.sheet() {
             sheet.ground(x, top, width, 0.8, LINE);
         }
         layout.y = top + 7.0;
-        let count = TextRun::new(number(count)).bold().sized(19.0);
+        let count = TextRun::new(number(count))
+            .bold()
+            .sized(19.0)
+            .coloured(colour);
         layout.paragraph_in(x, width, &count);
         let label = TextRun::new(label).sized(8.5).muted();
         layout.paragraph_in(x, width, &label);
@@ -231,16 +303,15 @@ fn copies(words: Words, context: &ReportContext<'_>) -> String {
 /// What the tables leave out.
 fn tables(words: Words, data: &ReportData, uncovered: u64) -> Vec<String> {
     let mut all = Vec::new();
-    if data.unlisted > 0 {
-        all.push(words.unlisted(data.unlisted));
+    if data.counted() > 0 {
+        all.push(words.unlisted(data.counted()));
     }
     if data.outside > 0 {
         all.push(words.outside(data.outside));
     }
-    all.extend(data.changes.notice(words, words.changes()));
+    all.extend(data.jobs.notice(words, words.jobs()));
     for (table, title) in [
         (&data.access, words.access()),
-        (&data.approved, words.approvals()),
         (&data.refusals, words.refusals()),
         (&data.sign_ins, words.sign_ins()),
         (&data.administration, words.administration()),
@@ -257,8 +328,8 @@ fn tables(words: Words, data: &ReportData, uncovered: u64) -> Vec<String> {
 }
 
 /// The chapters and their pages, if there is room for them.
-fn contents(layout: &mut Layout, body: &Body) {
-    const ROW: f32 = 15.0;
+pub fn contents(layout: &mut Layout, body: &Body) {
+    const ROW: f32 = 14.0;
     let words = layout.words;
     let rows = f32::from(u16::try_from(body.marks.len()).unwrap_or(u16::MAX));
     if layout.room() < 44.0 + rows * ROW {

@@ -44,7 +44,7 @@ impl Words {
             AuthMethod::Policy => self.pick("policy", "策略"),
             AuthMethod::Nobody => self.pick("not signed in", "未登录"),
             AuthMethod::Oidc => self.pick("OpenID provider", "OpenID 提供方"),
-            AuthMethod::BreakGlass => self.pick("break-glass", "紧急访问"),
+            AuthMethod::BreakGlass => self.pick("emergency access", "紧急访问"),
         }
     }
 
@@ -70,8 +70,11 @@ impl Words {
     }
 
     /// An action and the member that it is about.
-    pub fn action_on(self, action: &str, member: &str) -> String {
+    pub fn action_on(self, action: &str, member: Option<&str>) -> String {
         let label = self.action(action);
+        let Some(member) = member else {
+            return label;
+        };
         match (self.0, action.parse()) {
             (Language::Chinese, _) => self.named(&label, member),
             (_, Ok(AuditAction::Transfer)) => format!("{label} to {member}"),
@@ -80,7 +83,7 @@ impl Words {
     }
 }
 
-fn capitalized(text: &str) -> String {
+pub fn capitalized(text: &str) -> String {
     let mut characters = text.chars();
     let first = characters.next().into_iter().flat_map(char::to_uppercase);
     first.chain(characters.as_str().chars()).collect()
@@ -192,10 +195,13 @@ const fn labels(action: AuditAction) -> Option<(&'static str, &'static str)> {
         AuditAction::BackupCreated => ("Backup created", "备份已创建"),
         AuditAction::BackupDeleted => ("Backup deleted", "备份已删除"),
         AuditAction::BackupRestored => ("Backup restored", "已从备份恢复"),
-        AuditAction::Recover
-        | AuditAction::Approved
+        AuditAction::Recover => ("Recover", "恢复"),
+        AuditAction::Started => ("Quorate started", "Quorate 启动"),
+        AuditAction::Stopped => ("Quorate stopped", "Quorate 停止"),
+        AuditAction::StepUp => ("Identity confirmed again", "再次确认身份"),
+        AuditAction::StoreOlder => ("Older data of Quorate found", "发现 Quorate 的旧数据"),
+        AuditAction::Approved
         | AuditAction::IdentityRefused
-        | AuditAction::StepUp
         | AuditAction::BreakGlassRefused
         | AuditAction::CrossSite
         | AuditAction::RefusalsSummarized
@@ -214,9 +220,6 @@ const fn labels(action: AuditAction) -> Option<(&'static str, &'static str)> {
         | AuditAction::AuditReportSetAside
         | AuditAction::AuditReportGivenUp
         | AuditAction::AuditDeliveryFailed
-        | AuditAction::AuditDeliveryRestored
-        | AuditAction::Started
-        | AuditAction::Stopped
-        | AuditAction::StoreOlder => return None,
+        | AuditAction::AuditDeliveryRestored => return None,
     })
 }

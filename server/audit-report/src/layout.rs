@@ -283,12 +283,17 @@ impl Layout {
         let planned: Vec<f32> = columns.iter().map(|(_, part)| MEASURE * part).collect();
         // Measuring is not displaying.
         let uncovered = self.faces.uncovered;
-        let mut needed = vec![0.0_f32; columns.len()];
+        let mut needed: Vec<f32> = Vec::new();
+        for (title, _) in columns {
+            let glyphs = self.faces.glyphs(title, Style::Bold);
+            let width: f32 = glyphs.iter().map(|glyph| glyph.width).sum();
+            needed.push((width * TITLE_SIZE / 1000.0).ceil() + CELL_SPACE);
+        }
         for row in rows {
             for (needed, cell) in needed.iter_mut().zip(row) {
                 for run in cell {
                     let glyphs = self.faces.glyphs(&run.text, run.style);
-                    let word = longest_word(&glyphs) * run.size / 1000.0 + CELL_SPACE;
+                    let word = (longest_word(&glyphs) * run.size / 1000.0).ceil() + CELL_SPACE;
                     *needed = needed.max(word.min(MAX_WORD));
                 }
             }
@@ -358,7 +363,7 @@ impl Layout {
         let (top, mut x) = (self.y, MARGIN);
         for (title, width) in columns {
             self.y = top;
-            let title = TextRun::new(*title).bold().sized(7.4).muted();
+            let title = TextRun::new(*title).bold().sized(TITLE_SIZE).muted();
             for line in self.lines(&title, width - CELL_SPACE, 1) {
                 self.line(x, &line, &title);
             }
@@ -404,7 +409,7 @@ fn fitted(planned: &[f32], needed: &[f32]) -> Vec<f32> {
 }
 
 /// Maximum number of lines in a cell; longer text ends in an ellipsis.
-const CELL_LINES: usize = 22;
+const CELL_LINES: usize = 32;
 /// Space between two columns.
 const CELL_SPACE: f32 = 10.0;
 /// Space above and below the text of a row.
@@ -418,6 +423,7 @@ pub type TableColumn<'a> = (&'a str, f32);
 
 /// Height of the titles, with the line below them.
 const TITLES: f32 = 14.6;
+const TITLE_SIZE: f32 = 7.4;
 
 #[cfg(test)]
 mod tests {

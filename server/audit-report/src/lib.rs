@@ -1,15 +1,20 @@
-//! The audit log as a PDF for people: scope and completeness, figures, changes to clusters and to access,
-//! rejections, and how to check all that.
+//! The audit log as a PDF for people: recoveries and other exceptions, scope and completeness, one row for each
+//! job, changes to access, and how to check all that.
 //!
 //! The crate depends on entries and a signed checkpoint, but on no database, network or clock. The same
 //! entries under the same checkpoint always produce the same bytes.
 
 mod cover;
 mod document;
+mod exceptions;
+mod job;
+mod job_table;
+mod jobs;
 mod labels;
 mod layout;
 mod names;
 mod ocsf;
+mod recorded_job;
 mod recorded_state;
 mod report_data;
 mod rows;
@@ -26,7 +31,8 @@ use quorate_audit_verify::{
     note::VerifierKey,
 };
 use quorate_model::{Timestamp, audit::Filter};
-pub use report_data::{MAX_CHANGES, MAX_OTHERS, ReportData};
+pub use recorded_job::{RecordedJob, RecordedRecovery};
+pub use report_data::{ReportCollector, ReportData};
 pub use words::Language;
 
 #[derive(Debug, thiserror::Error)]
@@ -52,6 +58,8 @@ pub struct ReportContext<'a> {
     /// Every public key that signed the log.
     pub keys: &'a [VerifierKey],
     pub bundle: &'a BundleFile,
+    /// The name of the ZIP file, if the report and its bundle are in one.
+    pub package: Option<&'a str>,
     pub copies: &'a [CheckpointCopy],
 }
 
@@ -84,12 +92,17 @@ pub struct BundleFile {
 /// `Font` and `Write` only if this program itself is damaged, never because of the content of entries.
 pub fn pdf(data: &ReportData, context: &ReportContext<'_>) -> Result<Vec<u8>, ReportError> {
     let mut layout = layout::Layout::new(words::Words(context.language))?;
+    let rows = exceptions::rows(layout.words, data);
+    let (first, rest) = rows.split_at(cover::fitting_rows(&mut layout, data, context, &rows));
     // The cover lists the chapters and what they omit, so it is laid out last and placed first.
-    summary::write(&mut layout, data);
+    exceptions::write_rest(&mut layout, data, rest);
+    job_table::write(&mut layout, data);
     tables::write(&mut layout, data);
+    summary::write(&mut layout, data);
     verification::write(&mut layout, data, context);
     let body = layout.take();
-    cover::write(&mut layout, data, context, &body);
+    cover::write(&mut layout, data, context, first, rest.len());
+    cover::contents(&mut layout, &body);
     layout.append(body);
     document::write(layout, context)
 }

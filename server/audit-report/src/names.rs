@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_model::{Actor, AuthMethod};
+use quorate_model::{Actor, AuthMethod, audit::ERASED};
 
 /// Maximum number of names that are counted separately.
 const MAX_NAMES: usize = 5_000;
@@ -19,7 +19,9 @@ pub struct Name {
 
 impl Name {
     pub fn of(actor: &Actor) -> Self {
-        let is_unique = ["machine", "console", "none"].contains(&actor.issuer.as_str());
+        // An identifier must not take the place of an erased name.
+        let is_unique =
+            actor.name == ERASED || ["machine", "console", "none"].contains(&actor.issuer.as_str());
         Self {
             text: actor.name.clone(),
             identifier: if is_unique {

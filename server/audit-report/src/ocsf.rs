@@ -198,6 +198,7 @@ fn of_api(action: AuditAction) -> (u32, &'static str) {
         | AuditAction::Compact
         | AuditAction::Disarm
         | AuditAction::AcceptCluster
+        | AuditAction::Recover
         | AuditAction::SessionRenewed
         | AuditAction::IdentityChanged
         | AuditAction::AccountGrants
@@ -205,11 +206,16 @@ fn of_api(action: AuditAction) -> (u32, &'static str) {
         | AuditAction::RoleMappingChanged
         | AuditAction::AuditKeyRenewed
         | AuditAction::ClockSet => (3, "Update"),
-        AuditAction::Remove | AuditAction::TokenRevoked | AuditAction::AuditKeyRetired => {
-            (4, "Delete")
-        }
-        AuditAction::Recover
-        | AuditAction::ApprovalRequested
+        AuditAction::Remove
+        | AuditAction::SnapshotRemoved
+        | AuditAction::PasskeyRemoved
+        | AuditAction::AuditPersonErased
+        | AuditAction::AuditEntriesRemoved
+        | AuditAction::AuditHoldReleased
+        | AuditAction::BackupDeleted
+        | AuditAction::TokenRevoked
+        | AuditAction::AuditKeyRetired => (4, "Delete"),
+        AuditAction::ApprovalRequested
         | AuditAction::Approve
         | AuditAction::Approved
         | AuditAction::Deny
@@ -250,7 +256,6 @@ fn of_api(action: AuditAction) -> (u32, &'static str) {
         | AuditAction::MaintenanceEnded
         | AuditAction::SnapshotStored
         | AuditAction::SnapshotUploaded
-        | AuditAction::SnapshotRemoved
         | AuditAction::SnapshotsFound
         | AuditAction::SnapshotsLost
         | AuditAction::SnapshotsReleased
@@ -270,14 +275,10 @@ fn of_api(action: AuditAction) -> (u32, &'static str) {
         | AuditAction::ListAccounts
         | AuditAction::AccountEnabled
         | AuditAction::AccountDisabled
-        | AuditAction::PasskeyRemoved
         | AuditAction::ReadAudit
         | AuditAction::AuditAcknowledged
-        | AuditAction::AuditPersonErased
-        | AuditAction::AuditEntriesRemoved
         | AuditAction::AuditRemovalFailed
         | AuditAction::AuditHoldList
-        | AuditAction::AuditHoldReleased
         | AuditAction::AuditKeyList
         | AuditAction::AuditCopyFailed
         | AuditAction::AuditCopyRestored
@@ -297,7 +298,6 @@ fn of_api(action: AuditAction) -> (u32, &'static str) {
         | AuditAction::StoreOlder
         | AuditAction::DatabaseMoved
         | AuditAction::BackupStarted
-        | AuditAction::BackupDeleted
         | AuditAction::BackupRestored => OTHER_ACTIVITY,
     }
 }

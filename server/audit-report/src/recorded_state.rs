@@ -1,14 +1,14 @@
-//! A cluster's recorded state before and after a change, and the difference in a few lines.
+//! A cluster's recorded states in the course of a job, and their difference in a few sentences.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_model::MemberId;
 use serde_json::Value;
 
-/// Maximum number of lines in a difference.
-const MAX_LINES: usize = 12;
+use crate::words::Words;
 
 /// The state of a cluster at one time.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct RecordedState {
     /// Members by ID.
     members: BTreeMap<String, RecordedMember>,
@@ -16,30 +16,10 @@ pub struct RecordedState {
     tolerates: Option<i64>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 struct RecordedMember {
-    /// Empty if the member has none.
     name: String,
     role: String,
-}
-
-/// One line of a difference: subject, before, after. `None` means absent.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StateChange {
-    pub field: StateField,
-    pub before: Option<String>,
-    pub after: Option<String>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum StateField {
-    /// A member, by its name.
-    Member(String),
-    Voters,
-    Leader,
-    Tolerates,
-    /// This many further members changed.
-    More(usize),
 }
 
 impl RecordedState {
@@ -51,9 +31,13 @@ impl RecordedState {
         };
         let members = state.get("members").and_then(Value::as_array)?;
         let member = |member: &Value| {
-            let role = text(member, "role")?;
-            let name = text(member, "name").unwrap_or_default();
-            Some((text(member, "id")?, RecordedMember { name, role }))
+            let (id, role) = (text(member, "id")?, text(member, "role")?);
+            let name = text(member, "name").unwrap_or_else(|| id.clone());
+            let address = text(member, "address").unwrap_or_default();
+            let name = MemberId::from(id.as_str())
+                .label(&name, &address)
+                .to_owned();
+            Some((id, RecordedMember { name, role }))
         };
         let members: BTreeMap<String, RecordedMember> = members.iter().filter_map(member).collect();
         (!members.is_empty()).then(|| Self {
@@ -63,79 +47,114 @@ impl RecordedState {
         })
     }
 
-    /// The name of a member, with its ID if others have the same name. Without a name: the ID.
-    pub fn name_of(&self, id: &str) -> String {
-        let name = self.members.get(id).map(|member| member.name.as_str());
-        let Some(name) = name.filter(|name| !name.is_empty()) else {
-            return id.to_owned();
-        };
-        let same = self.members.values().filter(|member| member.name == name);
-        match same.count() {
-            1 => name.to_owned(),
-            _ => format!("{name} ({id})"),
-        }
+    /// The name of a member, or its host if it has only a generated ID.
+    pub fn name_of(&self, id: &str) -> Option<&str> {
+        self.members.get(id).map(|member| member.name.as_str())
     }
 
-    fn role_of(&self, id: &str) -> Option<String> {
-        self.members.get(id).map(|member| member.role.clone())
+    fn leader_name(&self) -> Option<&str> {
+        self.name_of(self.leader.as_deref()?)
     }
 
     fn voters(&self) -> usize {
         let roles = self.members.values().map(|member| member.role.as_str());
         roles.filter(|role| *role == "voter").count()
     }
+}
 
-    /// The differences in `after`.
-    pub fn difference(&self, after: &Self) -> Vec<StateChange> {
-        let mut changes = Vec::new();
-        let both = self.members.keys().chain(after.members.keys());
-        let all: std::collections::BTreeSet<&String> = both.collect();
-        let mut more = 0;
-        for id in all {
-            let (old, new) = (self.role_of(id), after.role_of(id));
-            if old == new {
-                continue;
+/// What has changed in one cluster during a job.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterEffect {
+    before: Option<RecordedState>,
+    after: Option<RecordedState>,
+    /// The IDs of the members that have left. A replacement may have the same ID.
+    left: BTreeSet<String>,
+    pub rebooted: BTreeSet<String>,
+    pub restarted: BTreeSet<String>,
+}
+
+impl ClusterEffect {
+    /// Keeps the first state.
+    pub fn begin(&mut self, seen: &Value) {
+        if self.before.is_none() {
+            self.before = RecordedState::of(seen);
+        }
+    }
+
+    pub fn observe(&mut self, seen: &Value) {
+        if let (Some(before), Some(now)) = (&self.before, RecordedState::of(seen)) {
+            let left = before
+                .members
+                .keys()
+                .filter(|id| !now.members.contains_key(*id));
+            self.left.extend(left.cloned());
+            self.after = Some(now);
+        }
+    }
+
+    pub fn sentences(&self, words: Words) -> Vec<String> {
+        let mut all = Vec::new();
+        if let (Some(before), Some(after)) = (&self.before, &self.after) {
+            all = self.membership(words, before, after);
+            if let (Some(old), Some(new)) = (before.tolerates, after.tolerates)
+                && old.max(-1) != new.max(-1)
+                && (!all.is_empty() || old.min(new) < 0)
+            {
+                all.push(
+                    words.now_and_before(
+                        &words.tolerance(new),
+                        &words.tolerance(old).to_lowercase(),
+                    ),
+                );
             }
-            if changes.len() == MAX_LINES {
-                more += 1;
-                continue;
+            match (before.leader_name(), after.leader_name()) {
+                (Some(old), Some(new)) if old != new => all.push(words.leader_moved(old, new)),
+                (None, Some(new)) => all.push(words.leader_is(new)),
+                _ => {}
             }
-            let newest = if new.is_some() { after } else { self };
-            changes.push(StateChange {
-                field: StateField::Member(newest.name_of(id)),
-                before: old,
-                after: new,
+        }
+        if !self.rebooted.is_empty() {
+            all.push(words.rebooted(&words.list(&self.rebooted)));
+        }
+        if !self.restarted.is_empty() {
+            all.push(words.restarted(&words.list(&self.restarted)));
+        }
+        all
+    }
+
+    fn membership(
+        &self,
+        words: Words,
+        before: &RecordedState,
+        after: &RecordedState,
+    ) -> Vec<String> {
+        let mut all = Vec::new();
+        if !self.left.is_empty() {
+            let names = self.left.iter().filter_map(|id| before.name_of(id));
+            all.push(words.members_left(&words.list(names)));
+        }
+        // By whether they are new, and by their role.
+        let mut changed: BTreeMap<(bool, &str), Vec<&str>> = BTreeMap::new();
+        for (id, member) in &after.members {
+            let old = before.members.get(id).filter(|_| !self.left.contains(id));
+            if old.is_none_or(|old| old.role != member.role) {
+                changed
+                    .entry((old.is_none(), member.role.as_str()))
+                    .or_default()
+                    .push(&member.name);
+            }
+        }
+        for ((is_new, role), names) in changed {
+            let (names, role) = (words.list(names), words.role(role));
+            all.push(if is_new {
+                words.members_joined(&names, &role)
+            } else {
+                words.members_became(&names, &role)
             });
         }
-        if more > 0 {
-            changes.push(StateChange {
-                field: StateField::More(more),
-                before: None,
-                after: None,
-            });
+        if before.voters() != after.voters() {
+            all.push(words.voters(after.voters(), before.voters()));
         }
-        let mut compare = |field: StateField, before: Option<String>, after: Option<String>| {
-            if before != after {
-                changes.push(StateChange {
-                    field,
-                    before,
-                    after,
-                });
-            }
-        };
-        let number = |value: usize| Some(value.to_string());
-        compare(
-            StateField::Voters,
-            number(self.voters()),
-            number(after.voters()),
-        );
-        let leader = |state: &Self| state.leader.as_deref().map(|id| state.name_of(id));
-        compare(StateField::Leader, leader(self), leader(after));
-        compare(
-            StateField::Tolerates,
-            self.tolerates.map(|count| count.to_string()),
-            after.tolerates.map(|count| count.to_string()),
-        );
-        changes
+        all
     }
 }

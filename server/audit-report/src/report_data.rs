@@ -1,117 +1,173 @@
 //! Collects the data of a report from the entries of the log, oldest first: counts, and a limited number of
 //! rows for each table. So the memory use does not depend on the length of the log.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::BTreeMap;
 
 use quorate_audit_verify::personal::People;
 use quorate_model::{
     AuthMethod, Timestamp,
-    audit::{AuditAction, Entry, EntryKind, Outcome},
+    audit::{AuditAction, Entry, EntryKind, Filter, Outcome},
 };
 
 use crate::{
+    job::{Job, JobState},
+    jobs::JobTracker,
     names::{Name, Tally},
-    rows::{ChangeOutcome, ChangeRow, OtherRow, Rows},
+    rows::{Exception, OtherRow, Rows},
 };
 
-/// Maximum number of changes in the table; the bundle contains all.
-pub const MAX_CHANGES: usize = 2_000;
+/// Maximum number of jobs in the table; the bundle contains all.
+pub const MAX_JOBS: usize = 2_000;
 /// Maximum number of rows in each of the other tables.
 pub const MAX_OTHERS: usize = 500;
 
-/// The collected data.
+/// The collected data. Each entry that matches the filter is in a job, in another table, or counted.
 #[derive(Default)]
 pub struct ReportData {
     /// Number of entries that match the filter, and of those that do not.
     pub shown: u64,
     pub left_out: u64,
+    /// The filter has more than a period, so an empty table does not show that nothing happened.
+    pub is_selective: bool,
     pub first: Option<(u64, Timestamp)>,
     pub last: Option<(u64, Timestamp)>,
-    /// Number of outcomes: succeeded, failed, refused, unknown. A change counts once, with its last outcome.
-    pub outcomes: [u64; 4],
-    /// Changes without an outcome in these entries.
-    pub open: u64,
     pub persons: Tally,
     pub clusters: Tally,
-    pub changes: Rows<ChangeRow, MAX_CHANGES>,
-    /// Approvals of these changes.
-    pub approved: Rows<OtherRow, MAX_OTHERS>,
+    pub jobs: Rows<Job, MAX_JOBS>,
+    /// Number of entries in these jobs.
+    pub in_jobs: u64,
+    /// When recoveries were undone, by their IDs.
+    pub undone: BTreeMap<String, Timestamp>,
+    /// Copies of rows for the first page, so that the limits of their tables cannot hide them.
+    pub exceptional_jobs: Rows<Job, MAX_OTHERS>,
+    pub exceptional_events: Rows<OtherRow, MAX_OTHERS>,
+    exceptions: BTreeMap<Exception, u64>,
     /// Changes to accounts, roles, tokens, passkeys and sessions.
     pub access: Rows<OtherRow, MAX_OTHERS>,
     pub administration: Rows<OtherRow, MAX_OTHERS>,
     pub refusals: Rows<OtherRow, MAX_OTHERS>,
     pub sign_ins: Rows<OtherRow, MAX_OTHERS>,
-    /// Number of entries that are in no table.
-    pub unlisted: u64,
-    /// Outcomes that do not match the filter but are shown with their intents.
+    /// Number of entries that mark an earlier row as failed.
+    corrections: u64,
+    /// By action.
+    pub routine: BTreeMap<String, RoutineCount>,
+    /// Entries that do not match the filter but belong to a row.
     pub outside: u64,
     /// The newest entry in which an administrator acknowledged that earlier entries are missing.
     pub incomplete_before: Option<u64>,
     /// Number of texts that were shortened for the tables.
     pub cut: u64,
-    people: People,
-    rows_by_intent: HashMap<u64, usize>,
-    /// Changes without an outcome that did not fit into the table.
-    open_beyond_table: HashSet<u64>,
 }
 
-impl ReportData {
-    /// Adds the next entry of the log. `shown` is true if it matches the filter.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RoutineCount {
+    pub times: u64,
+    pub entries: u64,
+}
+
+/// Reads all entries of the log, because a job may begin before the period of the report and end after it.
+pub struct ReportCollector {
+    data: ReportData,
+    people: People,
+    tracker: JobTracker,
+    /// The reader may not be permitted to see any other cluster.
+    cluster: Option<String>,
+    /// What the bytes of an entry about a permitted cluster contain.
+    cluster_field: String,
+}
+
+impl ReportCollector {
+    /// `people` decrypts personal data. People without a key are shown as erased.
+    #[must_use]
+    pub fn new(people: People, filter: &Filter) -> Self {
+        let cluster = filter.cluster.clone();
+        let period = Filter {
+            from: filter.from,
+            to: filter.to,
+            ..Filter::default()
+        };
+        Self {
+            data: ReportData {
+                is_selective: *filter != period,
+                ..ReportData::default()
+            },
+            people,
+            tracker: JobTracker::default(),
+            cluster_field: format!("\"cluster\":\"{}", cluster.as_deref().unwrap_or_default()),
+            cluster,
+        }
+    }
+
+    /// Adds the next entry of the log. `is_shown` is true if it matches the filter.
     ///
     /// # Errors
     /// If the bytes are not an entry.
-    pub fn entry(&mut self, bytes: &[u8], shown: bool) -> Result<(), serde_json::Error> {
-        if shown {
-            self.add(&self.parse_entry(bytes)?);
-        } else {
-            self.left_out += 1;
-            let has_rows = !self.rows_by_intent.is_empty() || self.access.total > 0;
-            if (has_rows && has_intent(bytes))
-                || contains(bytes, AuditAction::AuditAcknowledged.as_str().as_bytes())
-            {
-                self.add_unmatched(&self.parse_entry(bytes)?);
+    pub fn entry(&mut self, bytes: &[u8], is_shown: bool) -> Result<(), serde_json::Error> {
+        self.data.left_out += u64::from(!is_shown);
+        let may_matter = is_shown
+            || contains(bytes, self.cluster_field.as_bytes())
+            || self.cluster.is_none() && has_intent(bytes)
+            || contains(bytes, AuditAction::AuditAcknowledged.as_str().as_bytes());
+        if !may_matter {
+            return Ok(());
+        }
+        let mut entry: Entry = serde_json::from_slice(bytes)?;
+        self.people.open(&mut entry);
+        self.data.check_completeness(&entry);
+        let cluster = entry.cluster.as_ref().map(|name| name.as_str());
+        if is_shown {
+            self.data.count(&entry);
+            if !self.tracker.add(&entry, true) {
+                self.data.add_event(&entry);
             }
+        } else if (self.cluster.is_none() || self.cluster.as_deref() == cluster)
+            && !self.tracker.add(&entry, false)
+            && self.data.correct(&entry)
+        {
+            self.data.outside += 1;
+        }
+        if let Some(job) = self.tracker.take_oldest() {
+            self.data.add_job(job);
         }
         Ok(())
     }
 
-    /// Sets the keys that decrypt personal data. People without a key are shown as erased.
     #[must_use]
-    pub fn with_people(mut self, people: People) -> Self {
-        self.people = people;
-        self
+    pub fn finish(mut self) -> ReportData {
+        for job in self.tracker.into_jobs() {
+            self.data.add_job(job);
+        }
+        self.data
+    }
+}
+
+impl ReportData {
+    pub(crate) fn count_of(&self, kind: Exception) -> u64 {
+        self.exceptions.get(&kind).copied().unwrap_or(0)
     }
 
-    fn parse_entry(&self, bytes: &[u8]) -> Result<Entry, serde_json::Error> {
-        let mut entry = serde_json::from_slice(bytes)?;
-        self.people.open(&mut entry);
-        Ok(entry)
+    /// Number of entries in the tables of single entries.
+    pub(crate) const fn in_tables(&self) -> u64 {
+        self.access.total
+            + self.administration.total
+            + self.refusals.total
+            + self.sign_ins.total
+            + self.corrections
     }
 
-    fn add(&mut self, entry: &Entry) {
+    /// Number of routine entries.
+    pub(crate) fn counted(&self) -> u64 {
+        self.routine.values().map(|count| count.entries).sum()
+    }
+
+    fn count(&mut self, entry: &Entry) {
         self.shown += 1;
         let position = (entry.seq, entry.time);
         self.first.get_or_insert(position);
         self.last = Some(position);
-        self.check_completeness(entry);
-        // Outcomes do not count: Quorate writes them on behalf of the requester.
-        if entry.kind != EntryKind::Outcome {
-            self.persons.add_actor(&entry.actor);
-        }
-        for approval in &entry.approvals {
-            self.persons.mention(Name::of(&approval.by));
-        }
+        self.persons.add_actor(&entry.actor);
         if let Some(cluster) = &entry.cluster {
             self.clusters.add(Name::cluster(cluster.as_str()));
-        }
-        match entry.kind {
-            EntryKind::Intent => self.intent(entry),
-            EntryKind::Outcome => self.outcome(entry),
-            EntryKind::Refusal => {
-                self.count(entry.outcome);
-                self.refusals.add(|| OtherRow::new(entry, &mut self.cut));
-            }
-            EntryKind::Access | EntryKind::Console => self.event(entry),
         }
     }
 
@@ -123,125 +179,83 @@ impl ReportData {
         }
     }
 
-    /// Adds an entry that is neither a change of a cluster nor a rejection.
-    fn event(&mut self, entry: &Entry) {
-        if self.not_done(entry) {
+    fn add_job(&mut self, job: Job) {
+        if job.state == JobState::Succeeded {
+            let undoes = job
+                .recovery
+                .as_ref()
+                .and_then(|recovery| recovery.undoes.clone());
+            self.undone
+                .extend(undoes.zip(job.decided.map(|(_, time)| time)));
+        }
+        if job.shown == 0 {
             return;
         }
-        self.count(entry.outcome);
-        let table = match entry.known_action().and_then(table_of) {
-            _ if failed_to_sign_in(entry) => &mut self.sign_ins,
-            Some(ReportTable::Access) => &mut self.access,
-            Some(ReportTable::Administration) => &mut self.administration,
-            None => {
-                self.unlisted += 1;
-                return;
+        if job.is_routine() {
+            return self.add_routine(AuditAction::Snapshot.as_str(), job.shown);
+        }
+        self.in_jobs += job.shown;
+        self.outside += job.outside;
+        self.cut += job.cut;
+        for consent in job.request.iter().chain(job.approvals.values()) {
+            self.persons.mention(consent.by.clone());
+        }
+        for kind in &job.exceptions {
+            *self.exceptions.entry(*kind).or_default() += 1;
+        }
+        if !job.exceptions.is_empty() {
+            self.exceptional_jobs.insert(job.clone(), |job| {
+                (job.exceptions.first().copied(), job.seq)
+            });
+        }
+        self.jobs.insert(job, |job| job.seq);
+    }
+
+    /// Adds an entry that is no part of a job.
+    fn add_event(&mut self, entry: &Entry) {
+        if self.correct(entry) {
+            self.corrections += 1;
+            return;
+        }
+        if entry.kind == EntryKind::Refusal {
+            return self.refusals.add(|| OtherRow::new(entry, &mut self.cut));
+        }
+        if failed_to_sign_in(entry) {
+            return self.sign_ins.add(|| OtherRow::new(entry, &mut self.cut));
+        }
+        let has_failed = entry
+            .outcome
+            .is_some_and(|outcome| outcome != Outcome::Succeeded);
+        let is_exception = Exception::of(entry).next().is_some();
+        // The action of another version is no routine either.
+        let table = match entry.known_action().map(table_of) {
+            Some(None) if !has_failed && !is_exception => {
+                return self.add_routine(&entry.action, 1);
             }
+            Some(Some(ReportTable::Access)) => &mut self.access,
+            _ => &mut self.administration,
         };
         table.add(|| OtherRow::new(entry, &mut self.cut));
+        for kind in Exception::of(entry) {
+            *self.exceptions.entry(kind).or_default() += 1;
+        }
+        if is_exception {
+            self.exceptional_events.add(|| OtherRow::new(entry, &mut 0));
+        }
+    }
+
+    fn add_routine(&mut self, action: &str, entries: u64) {
+        let count = self.routine.entry(action.to_owned()).or_default();
+        count.times += 1;
+        count.entries += entries;
     }
 
     /// Whether the entry reports that an action failed after it was recorded. Its row then says so.
-    fn not_done(&mut self, entry: &Entry) -> bool {
-        let Some(seq) = entry.intent_seq else {
-            return false;
-        };
-        let known = self.access.fail(seq, entry) || self.administration.fail(seq, entry);
-        if known {
-            let succeeded = self.count_of(Outcome::Succeeded);
-            *succeeded = succeeded.saturating_sub(1);
-            self.count(entry.outcome);
-        }
-        known
-    }
-
-    fn count(&mut self, outcome: Option<Outcome>) {
-        if let Some(outcome) = outcome {
-            *self.count_of(outcome) += 1;
-        }
-    }
-
-    const fn count_of(&mut self, outcome: Outcome) -> &mut u64 {
-        let [succeeded, failed, refused, unknown] = &mut self.outcomes;
-        match outcome {
-            Outcome::Succeeded => succeeded,
-            Outcome::Failed => failed,
-            Outcome::Refused => refused,
-            Outcome::Unknown => unknown,
-        }
-    }
-
-    fn intent(&mut self, entry: &Entry) {
-        self.open += 1;
-        for approval in &entry.approvals {
-            self.approved
-                .add(|| OtherRow::of_approval(entry, approval, &mut self.cut));
-        }
-        match self.changes.add(|| ChangeRow::new(entry, &mut self.cut)) {
-            Some(index) => {
-                self.rows_by_intent.insert(entry.seq, index);
-            }
-            None => {
-                self.open_beyond_table.insert(entry.seq);
-            }
-        }
-    }
-
-    fn outcome(&mut self, entry: &Entry) {
-        let intent = entry.intent_seq.unwrap_or(0);
-        if let Some(index) = self.rows_by_intent.get(&intent).copied() {
-            let outcome = ChangeOutcome::new(entry, &mut self.cut);
-            return self.complete(index, entry, outcome);
-        }
-        self.count(entry.outcome);
-        if self.open_beyond_table.remove(&intent) {
-            self.open = self.open.saturating_sub(1);
-            return;
-        }
-        // The change itself was recorded before these entries.
-        let row = self.changes.add(|| ChangeRow {
-            without_intent: Some(intent),
-            outcome: Some(ChangeOutcome::new(entry, &mut self.cut)),
-            ..ChangeRow::new(entry, &mut self.cut)
-        });
-        self.rows_by_intent.extend(entry.intent_seq.zip(row));
-    }
-
-    /// Processes an entry that does not match the filter but may belong to a change that does.
-    fn add_unmatched(&mut self, entry: &Entry) {
-        self.check_completeness(entry);
-        if self.not_done(entry) {
-            self.outside += 1;
-            return;
-        }
-        let intent = entry.intent_seq.unwrap_or(0);
-        if let Some(index) = self.rows_by_intent.get(&intent).copied() {
-            self.outside += 1;
-            let outcome = ChangeOutcome {
-                outside: true,
-                ..ChangeOutcome::new(entry, &mut self.cut)
-            };
-            self.complete(index, entry, outcome);
-        } else if self.open_beyond_table.remove(&intent) {
-            self.outside += 1;
-            self.count(entry.outcome);
-            self.open = self.open.saturating_sub(1);
-        }
-    }
-
-    fn complete(&mut self, index: usize, entry: &Entry, outcome: ChangeOutcome) {
-        let Some(row) = self.changes.rows.get_mut(index) else {
-            return;
-        };
-        match row.complete(entry, outcome) {
-            // A later outcome of the same change replaces the earlier one.
-            Some(earlier) => {
-                let count = self.count_of(earlier);
-                *count = count.saturating_sub(1);
-            }
-            None => self.open = self.open.saturating_sub(1),
-        }
-        self.count(entry.outcome);
+    fn correct(&mut self, entry: &Entry) -> bool {
+        entry.intent_seq.is_some_and(|seq| {
+            self.exceptional_events.fail(seq, entry);
+            self.access.fail(seq, entry) || self.administration.fail(seq, entry)
+        })
     }
 }
 
@@ -256,7 +270,7 @@ fn contains(bytes: &[u8], text: &[u8]) -> bool {
     bytes.windows(text.len()).any(|window| window == text)
 }
 
-/// The tables of entries that are neither a change of a cluster nor a rejection.
+/// The tables of entries that are neither part of a job nor a rejection.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ReportTable {
     /// Changes of who may do what, or of how users sign in.
@@ -265,6 +279,7 @@ enum ReportTable {
     Administration,
 }
 
+/// `None` for routine, which is only counted.
 const fn table_of(action: AuditAction) -> Option<ReportTable> {
     match action {
         AuditAction::SessionRenewed
@@ -309,11 +324,8 @@ const fn table_of(action: AuditAction) -> Option<ReportTable> {
         | AuditAction::MaintenanceWorkFailed
         | AuditAction::MaintenanceReleased
         | AuditAction::MaintenanceEnded
-        | AuditAction::SnapshotStored
         | AuditAction::SnapshotDownloaded
         | AuditAction::SnapshotUploaded
-        | AuditAction::SnapshotRemoved
-        | AuditAction::RestoreTest
         | AuditAction::AuditAcknowledged
         | AuditAction::AuditPersonErased
         | AuditAction::AuditEntriesRemoved
@@ -325,6 +337,16 @@ const fn table_of(action: AuditAction) -> Option<ReportTable> {
         | AuditAction::AuditKeyRenewed
         | AuditAction::AuditKeyRetired
         | AuditAction::ConfigurationReloaded
+        | AuditAction::ChangeWaitCancelled
+        | AuditAction::WorkUnreadable
+        | AuditAction::ClusterUnblocked
+        | AuditAction::InstallationsSaved
+        | AuditAction::SnapshotsLost
+        | AuditAction::SnapshotsReleased
+        | AuditAction::SchedulePaused
+        | AuditAction::ScheduleResumed
+        | AuditAction::StoreOlder
+        | AuditAction::DatabaseMoved
         | AuditAction::ClockSet
         | AuditAction::BackupRestored => Some(ReportTable::Administration),
         AuditAction::AddLearner
@@ -349,16 +371,11 @@ const fn table_of(action: AuditAction) -> Option<ReportTable> {
         | AuditAction::ApprovalVoid
         | AuditAction::Cancel
         | AuditAction::ChangeCancelled
-        | AuditAction::ChangeWaitCancelled
         | AuditAction::Plan
-        | AuditAction::WorkUnreadable
-        | AuditAction::ClusterUnblocked
-        | AuditAction::InstallationsSaved
+        | AuditAction::SnapshotStored
+        | AuditAction::SnapshotRemoved
+        | AuditAction::RestoreTest
         | AuditAction::SnapshotsFound
-        | AuditAction::SnapshotsLost
-        | AuditAction::SnapshotsReleased
-        | AuditAction::SchedulePaused
-        | AuditAction::ScheduleResumed
         | AuditAction::SignIn
         | AuditAction::SignOut
         | AuditAction::StepUp
@@ -383,8 +400,6 @@ const fn table_of(action: AuditAction) -> Option<ReportTable> {
         | AuditAction::AuditDeliveryRestored
         | AuditAction::Started
         | AuditAction::Stopped
-        | AuditAction::StoreOlder
-        | AuditAction::DatabaseMoved
         | AuditAction::BackupStarted
         | AuditAction::BackupCreated
         | AuditAction::BackupDeleted => None,

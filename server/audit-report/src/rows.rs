@@ -1,15 +1,11 @@
-//! The rows of a report's tables: changes with their outcomes, and single entries such as rejections.
+//! The rows of a report's tables: their limit, and single entries such as rejections.
 
 use quorate_model::{
-    Approval, AuthMethod, Timestamp,
-    audit::{Entry, Outcome},
+    AuthMethod, Timestamp,
+    audit::{AuditAction, Entry, EntryKind, Outcome},
 };
 
-use crate::{
-    names::Name,
-    recorded_state::{RecordedState, StateChange},
-    words::Words,
-};
+use crate::{names::Name, recorded_state::RecordedState, words::Words};
 
 /// Maximum length of a text in a row, in characters.
 const MAX_TEXT: usize = 700;
@@ -31,14 +27,22 @@ impl<T, const MAX_ROWS: usize> Default for Rows<T, MAX_ROWS> {
 }
 
 impl<T, const MAX_ROWS: usize> Rows<T, MAX_ROWS> {
-    /// Counts a row, and adds it if the table has room. Returns its index then.
-    pub fn add(&mut self, row: impl FnOnce() -> T) -> Option<usize> {
+    /// Counts a row, and adds it if the table has room.
+    pub fn add(&mut self, row: impl FnOnce() -> T) {
         self.total += 1;
-        let index = self.rows.len();
-        (index < MAX_ROWS).then(|| {
+        if self.rows.len() < MAX_ROWS {
             self.rows.push(row());
-            index
-        })
+        }
+    }
+
+    /// For rows that do not arrive in the order of the table.
+    pub fn insert<K: Ord>(&mut self, row: T, order: impl Fn(&T) -> K) {
+        self.total += 1;
+        let at = self
+            .rows
+            .partition_point(|other| order(other) < order(&row));
+        self.rows.insert(at, row);
+        self.rows.truncate(MAX_ROWS);
     }
 
     /// The notice that the table with this title does not have all rows.
@@ -48,46 +52,39 @@ impl<T, const MAX_ROWS: usize> Rows<T, MAX_ROWS> {
     }
 }
 
-/// A change and its outcome.
-#[derive(Clone, Debug)]
-pub struct ChangeRow {
-    pub seq: u64,
-    pub time: Timestamp,
-    /// The intent of an outcome whose intent is outside of these entries.
-    pub without_intent: Option<u64>,
-    pub actor: Name,
-    pub means: AuthMethod,
-    pub action: String,
-    pub cluster: String,
-    /// The member's name, or its ID if it has no name.
-    pub member: Option<String>,
-    pub reason: Option<String>,
-    pub ticket: Option<String>,
-    pub approvals: Vec<Name>,
-    pub outcome: Option<ChangeOutcome>,
-    pub before: Option<RecordedState>,
-    pub difference: Difference,
+/// Why something is on the first page, most important first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Exception {
+    Recovery,
+    /// A person has overridden a safeguard.
+    Forced,
+    Emergency,
 }
 
-/// Before and after.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Difference {
-    /// One of the two states is unknown.
-    Unseen,
-    Same,
-    Changes(Vec<StateChange>),
+impl Exception {
+    pub fn of(entry: &Entry) -> impl Iterator<Item = Self> + use<> {
+        let of_action = match entry.known_action() {
+            Some(AuditAction::Recover | AuditAction::BackupRestored | AuditAction::StoreOlder) => {
+                Some(Self::Recovery)
+            }
+            Some(
+                AuditAction::MaintenanceForced
+                | AuditAction::AcceptCluster
+                | AuditAction::ClusterUnblocked
+                | AuditAction::AuditAcknowledged,
+            ) => Some(Self::Forced),
+            _ => None,
+        };
+        let is_emergency = entry.actor.means == AuthMethod::BreakGlass
+            || entry.has_action(AuditAction::BreakGlassLink);
+        let of_action = of_action.filter(|_| entry.kind != EntryKind::Refusal);
+        of_action
+            .into_iter()
+            .chain(is_emergency.then_some(Self::Emergency))
+    }
 }
 
-#[derive(Clone, Debug)]
-pub struct ChangeOutcome {
-    pub seq: u64,
-    pub outcome: Option<Outcome>,
-    pub text: String,
-    /// The entry does not match the filter itself, but is shown with its intent.
-    pub outside: bool,
-}
-
-/// A single entry: a change to access, a rejection, a failed sign-in, or an approval.
+/// A single entry that is no part of a job: a change to access, a rejection, a failed sign-in.
 #[derive(Clone, Debug)]
 pub struct OtherRow {
     pub seq: u64,
@@ -101,6 +98,7 @@ pub struct OtherRow {
     pub text: String,
     pub reason: Option<String>,
     pub outcome: Option<Outcome>,
+    pub exception: Option<Exception>,
 }
 
 impl<const MAX_ROWS: usize> Rows<OtherRow, MAX_ROWS> {
@@ -114,59 +112,6 @@ impl<const MAX_ROWS: usize> Rows<OtherRow, MAX_ROWS> {
         row.outcome = failure.outcome;
         row.text = format!("{} {}", row.text, failure.text);
         true
-    }
-}
-
-impl ChangeRow {
-    /// `cut` counts the texts that were shortened.
-    pub fn new(entry: &Entry, cut: &mut u64) -> Self {
-        Self {
-            seq: entry.seq,
-            time: entry.time,
-            without_intent: None,
-            actor: Name::of(&entry.actor),
-            means: entry.actor.means,
-            action: entry.action.clone(),
-            cluster: cluster_and_group(entry).unwrap_or_default(),
-            member: member_name(entry),
-            reason: shortened(entry.reason.as_deref(), cut),
-            ticket: shortened(entry.ticket.as_deref(), cut),
-            approvals: approvers(entry),
-            outcome: None,
-            before: RecordedState::of(&entry.seen),
-            difference: Difference::Unseen,
-        }
-    }
-
-    /// Sets the outcome, and returns the earlier one that it replaces.
-    pub fn complete(&mut self, entry: &Entry, outcome: ChangeOutcome) -> Option<Outcome> {
-        self.difference = match (&self.before, RecordedState::of(&entry.seen)) {
-            (Some(before), Some(after)) => match before.difference(&after) {
-                changes if changes.is_empty() => Difference::Same,
-                changes => Difference::Changes(changes),
-            },
-            _ => Difference::Unseen,
-        };
-        self.approvals.extend(approvers(entry));
-        // A new member may have got its name only now; a removed one has lost it.
-        let id = entry.member.as_ref().map(|member| member.0.clone());
-        if let Some(name) = member_name(entry).filter(|name| Some(name) != id.as_ref()) {
-            self.member = Some(name);
-        }
-        self.outcome
-            .replace(outcome)
-            .and_then(|previous| previous.outcome)
-    }
-}
-
-impl ChangeOutcome {
-    pub fn new(entry: &Entry, cut: &mut u64) -> Self {
-        Self {
-            seq: entry.seq,
-            outcome: entry.outcome,
-            text: shortened(Some(&entry.text), cut).unwrap_or_default(),
-            outside: false,
-        }
     }
 }
 
@@ -184,24 +129,13 @@ impl OtherRow {
             text: shortened(Some(&entry.text), cut).unwrap_or_default(),
             reason: shortened(entry.reason.as_deref(), cut),
             outcome: entry.outcome,
-        }
-    }
-
-    /// An approval of the change whose intent is `entry`: approver, time and reason.
-    pub fn of_approval(entry: &Entry, approval: &Approval, cut: &mut u64) -> Self {
-        Self {
-            seq: approval.seq,
-            time: approval.at,
-            actor: Name::of(&approval.by),
-            means: approval.by.means,
-            from: None,
-            reason: shortened(Some(&approval.reason), cut),
-            ..Self::new(entry, cut)
+            exception: Exception::of(entry).next(),
         }
     }
 }
 
-fn shortened(text: Option<&str>, cut: &mut u64) -> Option<String> {
+/// `cut` counts the texts that were shortened.
+pub fn shortened(text: Option<&str>, cut: &mut u64) -> Option<String> {
     let text = text.filter(|text| !text.is_empty())?;
     Some(match text.char_indices().nth(MAX_TEXT) {
         Some((at, _)) => {
@@ -213,7 +147,7 @@ fn shortened(text: Option<&str>, cut: &mut u64) -> Option<String> {
 }
 
 /// The cluster and, in a multi-group program, the group.
-fn cluster_and_group(entry: &Entry) -> Option<String> {
+pub fn cluster_and_group(entry: &Entry) -> Option<String> {
     let cluster = entry.cluster.as_ref()?;
     Some(match &entry.group {
         Some(group) => format!("{cluster}/{group}"),
@@ -222,14 +156,10 @@ fn cluster_and_group(entry: &Entry) -> Option<String> {
 }
 
 /// The name of the entry's member, as the cluster was when the entry was written.
-fn member_name(entry: &Entry) -> Option<String> {
-    let id = entry.member.as_ref()?.as_str();
+pub fn member_name(entry: &Entry) -> Option<String> {
+    let id = entry.member.as_ref()?;
     let state = RecordedState::of(&entry.seen);
-    Some(state.map_or_else(|| id.to_owned(), |state| state.name_of(id)))
-}
-
-/// The approvers named in the entry.
-fn approvers(entry: &Entry) -> Vec<Name> {
-    let approvals = entry.approvals.iter();
-    approvals.map(|approval| Name::of(&approval.by)).collect()
+    let name = state.as_ref().and_then(|state| state.name_of(id.as_str()));
+    let name = name.unwrap_or(id.as_str());
+    (!id.is_generated(name)).then(|| name.to_owned())
 }

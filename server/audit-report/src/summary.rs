@@ -1,12 +1,10 @@
-//! Figures: number of entries by user, result and cluster.
-
-use quorate_model::audit::Outcome;
+//! Figures: number of entries by user, place in the report and cluster.
 
 use crate::{
     ReportData,
     layout::{Anchor, Layout, TextRun},
     names::{Name, Tally},
-    sheet::{ACCENT_SOFT, BAD, Colour, INK, MARGIN, MEASURE, MUTED, OK, WARN},
+    sheet::{ACCENT_SOFT, Colour, INK, MARGIN, MEASURE, MUTED},
     words::{Words, number},
 };
 
@@ -40,43 +38,34 @@ impl Bar {
 
 pub fn write(layout: &mut Layout, data: &ReportData) {
     let words = layout.words;
-    layout.heading(words.summary(), 300.0);
+    let users = ranked(words, &data.persons, MAX_USERS);
+    let clusters = ranked(words, &data.clusters, MAX_CLUSTERS);
+    // Bars do not continue on another page. The places and their title are as high as six of them.
+    let rows = u16::try_from(users.len().max(clusters.len() + 6)).unwrap_or(u16::MAX);
+    layout.heading(
+        &words.appendix("D", words.summary()),
+        30.0 + ROW * f32::from(rows),
+    );
     layout.space(8.0);
     let width = (MEASURE - GAP) / 2.0;
     let (top, right) = (layout.y, MARGIN + width + GAP);
-    let users = ranked(words, &data.persons, MAX_USERS);
     bars(layout, MARGIN, width, words.by_person(), &users);
     let left_end = layout.y;
     layout.y = top;
-    bars(
-        layout,
-        right,
-        width,
-        words.by_outcome(),
-        &outcomes(words, data),
-    );
+    bars(layout, right, width, words.by_place(), &places(words, data));
     layout.space(8.0);
-    let clusters = ranked(words, &data.clusters, MAX_CLUSTERS);
     bars(layout, right, width, words.by_cluster(), &clusters);
     layout.y = layout.y.max(left_end) + 6.0;
 }
 
-fn outcomes(words: Words, data: &ReportData) -> Vec<Bar> {
-    let outcomes = [
-        (Outcome::Succeeded, OK),
-        (Outcome::Failed, BAD),
-        (Outcome::Refused, WARN),
-        (Outcome::Unknown, WARN),
-    ];
-    let mut bars: Vec<Bar> = outcomes
-        .into_iter()
-        .zip(data.outcomes)
-        .map(|((outcome, colour), count)| Bar::new(words.result(outcome), colour, count))
-        .collect();
-    if data.open > 0 {
-        bars.push(Bar::new(words.no_outcome().to_owned(), MUTED, data.open));
-    }
-    bars
+/// They add up to all entries of the report.
+fn places(words: Words, data: &ReportData) -> [Bar; 3] {
+    [
+        (words.jobs(), data.in_jobs),
+        (words.other_tables(), data.in_tables()),
+        (words.routine(), data.counted()),
+    ]
+    .map(|(name, count)| Bar::new(name.to_owned(), INK, count))
 }
 
 fn ranked(words: Words, tally: &Tally, limit: usize) -> Vec<Bar> {

@@ -6,6 +6,7 @@
 )]
 
 mod extremes;
+mod jobs;
 mod layout;
 mod mapping;
 
@@ -13,6 +14,7 @@ use quorate_audit_verify::{
     checkpoint::{Checkpoint, Signed},
     manifest::hex,
     note::SigningKey,
+    personal::People,
     tree,
 };
 use quorate_model::{
@@ -24,7 +26,7 @@ use serde_json::{Value, json};
 use strum::VariantArray as _;
 
 use crate::{
-    BundleFile, CheckpointCopy, Language, ReportContext, ReportData, pdf,
+    BundleFile, CheckpointCopy, Language, ReportCollector, ReportContext, ReportData, pdf,
     typeface::{Style, Typefaces},
     words::Words,
 };
@@ -62,7 +64,7 @@ fn promotion(seq: u64) -> Vec<u8> {
         seq,
         json!({
             "kind": "intent", "action": "promote", "cluster": "vault-eu", "member": "n4",
-            "change": "0193-a", "reason": "capacity 扩容", "ticket": "OPS-7", "text": "Promote n4.",
+            "change": format!("change-{seq}"), "reason": "capacity 扩容", "ticket": "OPS-7", "text": "Promote n4.",
             "seen": seen_state(&before, "n1", 1),
         }),
     )
@@ -79,7 +81,7 @@ fn promoted(seq: u64, intent: u64) -> Vec<u8> {
         seq,
         json!({
             "kind": "outcome", "action": "promote", "cluster": "vault-eu", "member": "n4",
-            "change": "0193-a", "intent_seq": intent, "outcome": "succeeded",
+            "change": format!("change-{intent}"), "intent_seq": intent, "outcome": "succeeded",
             "actor": {"issuer": "console", "subject": "console", "name": "Quorate", "means": "console"},
             "text": "Promote n4: it is a voter.", "seen": seen_state(&after, "n2", 1),
         }),
@@ -103,11 +105,11 @@ fn failed(seq: u64) -> Vec<u8> {
 }
 
 fn gathered(entries: &[(Vec<u8>, bool)]) -> ReportData {
-    let mut data = ReportData::default();
+    let mut data = ReportCollector::new(People::default(), &Filter::default());
     for (bytes, shown) in entries {
         data.entry(bytes, *shown).unwrap();
     }
-    data
+    data.finish()
 }
 
 fn made_in(language: Language, data: &ReportData, filter: &Filter) -> Vec<u8> {
@@ -135,6 +137,7 @@ fn made_after(removed: u64, language: Language, data: &ReportData, filter: &Filt
         note: &note,
         keys: &keys.map(|key| key.public().clone()),
         bundle: &bundle,
+        package: None,
         copies: &[CheckpointCopy {
             name: "keeper".to_owned(),
             entries: 4,
@@ -184,15 +187,16 @@ fn report_lists_scope_changes_and_verification_steps() {
         "The entries match the checkpoint that Quorate signed at 2026-11-21 15:00:00 UTC.",
         "stored outside Quorate: keeper (up to entry 4, 2026-11-21).",
         "Entries after entry 5 are newer than this report.",
-        "and other routine entries (1).",
+        "sign-ins and scheduled snapshots (1).",
+        "There was no recovery. No action was forced. Nobody used emergency access.",
         "Made by auditor-1",
         "Promote n4",
-        "Role: from learner to voter",
-        "Voters: from 3 to 4",
-        "Leader: from n1 to n2",
+        "Changed n4 to voter.",
+        "Voters: 4 (before: 3).",
+        "Leadership moved from n1 to n2",
         "capacity 扩容",
         "OPS-7",
-        "No change in this report was approved by a second person.",
+        "Not required Succeeded",
         "No access was changed.",
         "Refused: it leads.",
         "Sign-in as eve failed",
@@ -230,24 +234,19 @@ fn report_lists_approvers_of_each_change() {
         (change, true),
         (promoted(5, 4), true),
     ]);
-    let approvers = data.changes.rows[0].approvals.iter();
-    let approvers: Vec<&str> = approvers.map(|name| name.text.as_str()).collect();
+    let approvers = data.jobs.rows[0].approvals.values();
+    let approvers: Vec<&str> = approvers
+        .map(|approval| approval.by.text.as_str())
+        .collect();
     assert_eq!(approvers, ["dana", "erin"]);
-    assert_eq!((data.approved.rows.len(), data.approved.total), (2, 2));
     let text = text_of(&made_in(Language::English, &data, &Filter::default()));
-    for expected in [
-        "Who approved the changes above, when and why.",
-        "dana",
-        "erin",
-        "looked at it 同意",
-        "14:01:07",
-    ] {
+    for expected in ["dana", "erin", "dana: “looked at it", "14:01:07"] {
         assert!(text.contains(expected), "{expected}\n{text}");
     }
-    let nobody = "No change in this report was approved";
+    let nobody = "Not required Succeeded";
     assert!(!text.contains(nobody), "{text}");
-    // For a change that began before these entries the approvers are unknown.
-    let later = gathered(&[(promotion(2), false), (promoted(3, 2), true)]);
+    // If retention has deleted the request, the approvers are unknown.
+    let later = gathered(&[(promoted(3, 2), true)]);
     let text = text_of(&made_in(Language::English, &later, &Filter::default()));
     assert!(!text.contains(nobody), "{text}");
 }
@@ -275,8 +274,9 @@ fn partial_report_states_omissions_and_reason() {
         "from 2026-11-01 00:00:00 UTC",
         "cluster: vault-eu",
         // The outcome's entry does not match the filter; the change's row shows it anyway, with a note.
-        "Results that do not match the filter: 1.",
-        "This entry does not match the filter",
+        "that complete a row: 1.",
+        "Its entries outside the period or the filter: 1.",
+        "There may be others.",
         "check a bundle of the whole log",
         "--from '2026-11-01T00:00:00.000Z' --cluster 'vault-eu' --kind 'intent' --outcome 'succeeded'",
     ] {
@@ -355,7 +355,7 @@ fn report_of_shortened_log_states_its_start() {
 fn empty_selection_still_produces_report() {
     let data = gathered(&[(entry(1, json!({})), false)]);
     let text = text_of(&made_in(Language::English, &data, &Filter::default()));
-    assert!(text.contains("No cluster was changed."));
+    assert!(text.contains("There was no job."));
     assert!(text.contains("No access was changed."));
     assert!(text.contains("No request was refused."));
     assert!(text.contains("No sign-in failed."));
@@ -368,7 +368,7 @@ fn chinese_report_has_all_its_glyphs() {
     for expected in [
         "审计报告",
         "按顺序读取了第1条到第5条",
-        "角色：从学习成员变为投票成员",
+        "n4变为投票成员",
         "如何核验本报告",
     ] {
         assert!(text.contains(expected), "{expected}\n{text}");
@@ -403,30 +403,9 @@ fn fonts_have_glyphs_for_all_labels() {
         labels.extend(
             AuditAction::VARIANTS
                 .iter()
-                .map(|action| words.action_on(action.as_str(), "n1")),
+                .map(|action| words.action_on(action.as_str(), Some("n1"))),
         );
-        for text in [
-            words.left_out(1),
-            words.after_it(9),
-            words.outside(2),
-            words.unlisted(2),
-            words.capped("x", 1, 2),
-            words.cut(1),
-            words.all_are_here(1, 9),
-            words.incomplete_before(3),
-            words.removed(512),
-            words.rest_of_log(1, 9),
-            words.verified_at("x"),
-            words.copied(&words.copy("x", 1, "y")),
-            words.began_before(2),
-            words.continued("x"),
-            words.changed("x", "y", "z"),
-            words.added("x", "y"),
-            words.removed_from("x", "y"),
-            words.more_members(3),
-        ] {
-            labels.push(text);
-        }
+        labels.extend(words.patterns().into_iter().map(str::to_owned));
         for label in labels {
             for style in [Style::Regular, Style::Bold, Style::Mono] {
                 faces.glyphs(&label, style);

@@ -11,7 +11,7 @@ use crate::{
 
 /// Height of the chapter with one key. It starts on a new page only if it does not fit below the last table,
 /// so that no page is almost empty.
-const HEIGHT: f32 = 440.0;
+const HEIGHT: f32 = 465.0;
 const KEY: f32 = 12.0;
 
 pub fn write(layout: &mut Layout, data: &ReportData, context: &ReportContext<'_>) {
@@ -21,9 +21,17 @@ pub fn write(layout: &mut Layout, data: &ReportData, context: &ReportContext<'_>
     text(layout, words.about_bundle());
     let BundleFile { name, sha256 } = context.bundle;
     step(layout, "1", words.get_key());
-    step(layout, "2", words.run_check());
-    layout.verbatim(&format!("quorate audit verify {name} --key keys.txt"));
-    step(layout, "3", words.compare());
+    let (file, check, compare) = match context.package {
+        Some(package) => (
+            package,
+            words.run_package_check(),
+            words.unpack_and_compare(),
+        ),
+        None => (name.as_str(), words.run_check(), words.compare()),
+    };
+    step(layout, "2", check);
+    layout.verbatim(&format!("quorate audit verify {file} --key keys.txt"));
+    step(layout, "3", compare);
     layout.verbatim(&format!("sha256sum {name}\n{}  {name}", hex(sha256)));
     layout.subheading(words.proves());
     text(

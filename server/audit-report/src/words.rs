@@ -81,38 +81,70 @@ labels! {
     without_cluster: "Entries without a cluster, such as sign-ins, do not match a filter by cluster.",
         "不涉及集群的条目（如登录）不符合按集群筛选的条件。";
 
-    summary: "Summary", "概要";
+    summary: "Entries in figures", "条目统计";
     by_person: "Entries by user or token", "按用户或令牌统计的条目";
-    by_outcome: "Results", "结果";
+    by_place: "Entries by their place in this report", "按在本报告中的位置统计的条目";
+    other_tables: "Other tables", "其他表格";
     by_cluster: "Entries by cluster", "按集群统计的条目";
     not_signed_in: "not signed in", "未登录";
-    no_outcome: "No result recorded", "未记录结果";
+    routine: "Routine", "日常条目";
+    routine_about: "These events are only counted. The bundle contains each of them.", "这些事件只计数，归档包内全部包含。";
+    scheduled_snapshot: "Scheduled snapshot taken", "按计划创建快照";
+    times: "How often", "次数";
 
-    changes: "Changes to clusters", "集群变更";
-    changes_about: "The change column shows the state of the cluster before and after each change.",
-        "“变更内容”一栏列出每项变更前后的集群状态。";
-    no_changes: "No cluster was changed.", "没有集群变更。";
-    nothing_approved: "No change in this report was approved by a second person.",
-        "本报告中没有任何变更经过第二人批准。";
+    exceptions: "Recoveries, forced actions and emergency access", "恢复、强制操作与紧急访问";
+    more_exceptions: "More recoveries, forced actions and emergency access", "其余的恢复、强制操作与紧急访问";
+    recoveries: "Recoveries", "恢复";
+    forced_actions: "Forced actions", "强制操作";
+    emergency_actions: "Emergency access", "紧急访问";
+    no_recovery: "There was no recovery.", "没有恢复操作。";
+    nothing_forced: "No action was forced.", "没有强制操作。";
+    no_emergency: "Nobody used emergency access.", "无人使用紧急访问。";
+    filter_hides_exceptions: "Only those that match the filter are listed. There may be others.",
+        "只列出符合筛选条件的项目，可能还有其他项目。";
+    filter_hides_sign_ins: "Emergency sign-ins are only in the report of all clusters.",
+        "紧急访问登录只列在全部集群的报告中。";
+    replaced_by_snapshot: "A snapshot replaced all data. Later writes are lost.", "全部数据已被快照替换，其后的写入已丢失。";
+    rebuilt_from_survivor: "The cluster was rebuilt from the data of one member.", "集群已用一个成员的数据重建。";
+    returned_to_former_data: "The cluster returned to its data from before a recovery.", "集群已回到恢复之前的数据。";
+    before_replacing: "It ended before the step that replaces data.", "在替换数据的步骤之前已结束。";
+    may_be_replaced: "It is not complete. Data may have been replaced.", "未完成，数据可能已被替换。";
+    was_forced: "Forced, without regard to the safety checks.", "强制执行，未顾及安全检查。";
+    accepted: "Overrides the warning that the cluster has another identity or history.", "忽略了集群身份或历史不同的警告。";
+    by_emergency_access: "Emergency access was used for this job.", "此任务使用了紧急访问。";
+
+    jobs: "Jobs", "任务";
+    jobs_about: "One row for each plan, maintenance or single change, with all its steps. Appendix C counts \
+        the successful snapshots of schedules.",
+        "每个计划、维护或单项变更连同其全部步骤占一行。按计划成功创建的快照在附录 C 中计数。";
+    none_matches: "None matches the filter of this report.", "没有符合本报告筛选条件的项目。";
+    no_jobs: "There was no job.", "没有任务。";
     when: "Time (UTC)", "时间（UTC）";
-    change: "Change", "变更内容";
-    requested_by: "Requested by", "申请人";
+    job: "Job, and what changed", "任务与变更内容";
+    untitled: "Plan or maintenance", "计划或维护";
+    requested_by: "Requested by, and why", "申请人与原因";
     approved_by: "Approved by", "批准人";
-    why: "Reason, ticket", "原因与工单";
     outcome: "Result", "结果";
     no_reason: "No reason given", "未填写原因";
+    not_required: "Not required", "无需批准";
     nobody: "Nobody", "无";
-    same: "Members, leader and fault tolerance stayed the same.", "成员、领导者与容错均无变化。";
-    unseen: "The state before or after the change is unknown.", "变更前或变更后的状态未知。";
-    role_label: "Role", "角色";
-    voters: "Voters", "投票成员";
-    leader: "Leader", "领导者";
-    tolerates: "Tolerated failures", "可容忍故障数";
-    outside_one: "This entry does not match the filter, so the bundle does not contain it.",
-        "该条目不符合筛选条件，不在归档包内。";
+    not_in_report: "Not in this report", "不在本报告内";
+    not_started: "Not started", "未开始";
+    unfinished: "Not finished", "未结束";
+    paused: "Paused", "已暂停";
+    unknown: "Unknown", "结果未知";
+    succeeded: "Succeeded", "成功";
+    failed: "Failed", "失败";
+    stopped: "Stopped", "已中止";
+    cancelled: "Cancelled", "已取消";
+    denied: "Denied", "被否决";
+    expired: "Expired", "已失效";
+    not_granted: "Not granted", "未获准";
+    ended_by_force: "Ended by force", "强制结束";
+    no_quorum: "No quorum", "没有法定多数";
+    tolerates_none: "No failure tolerated", "不能容忍故障";
+    tolerates_one: "Tolerates 1 failure", "可容忍 1 个故障";
 
-    approvals: "Approvals", "批准";
-    approvals_about: "Who approved the changes above, when and why.", "上述变更由谁、何时、因何批准。";
     access: "Changes to access", "访问权限变更";
     access_about: "Accounts, roles, tokens, passwords, passkeys, sign-in links and ended sessions.",
         "账户、角色、令牌、密码、通行密钥、登录链接与被结束的会话。";
@@ -123,8 +155,8 @@ labels! {
     sign_ins: "Failed sign-ins", "登录失败";
     no_sign_ins: "No sign-in failed.", "没有登录失败。";
     administration: "Other administration", "其他管理操作";
-    administration_about: "Manual states of members, downloaded snapshots, signing keys, retention and erasure.",
-        "成员的手动状态、快照下载、签名密钥、保留与清除。";
+    administration_about: "Downloaded snapshots, settings, signing keys, retention, erasure, and failures of routine work.",
+        "快照下载、设置、签名密钥、保留、清除与日常工作的失败。";
     no_administration: "None.", "无。";
     who: "User", "用户";
     what: "Event", "事件";
@@ -136,11 +168,17 @@ labels! {
         their signatures. You can check it on any computer, without access to Quorate and without a network.",
         "本报告供阅读。真正的凭据是归档包，其中包含原始条目及其签名。可以在任何计算机上核验，无需访问 Quorate，也无需网络。";
     get_key: "Ask the operator of Quorate for the public key of the audit log. Do not copy it from this \
-        report. Save it as keys.txt in the folder that contains the bundle.",
-        "向 Quorate 的运维人员索取审计日志的公钥，不要从本报告中复制。将其保存为 keys.txt，放在归档包所在的文件夹中。";
+        report. Save it as keys.txt in the folder that contains the file of step 2.",
+        "向 Quorate 的运维人员索取审计日志的公钥，不要从本报告中复制。将其保存为 keys.txt，放在第 2 步的文件所在的文件夹中。";
     run_check: "Open a terminal in this folder, and check the bundle. The check passed if the last line \
         begins with “proved”.",
         "在该文件夹中打开终端并核验归档包。如果最后一行以“proved”开头，则核验通过。";
+    run_package_check: "Open a terminal in this folder, and check the ZIP file with this report and its bundle. \
+        If your file has another name, use that. The check passed if the last line begins with “proved”.",
+        "在该文件夹中打开终端，核验包含本报告及其归档包的 ZIP 文件。如果文件名不同，请使用实际名称。如果最后一行以“proved”开头，则核验通过。";
+    unpack_and_compare: "If you read a printed copy, check that it names this bundle. Unpack the ZIP file. The \
+        command in the first line must print the second line.",
+        "如果阅读的是打印件，请核对它与该归档包是否对应。解压 ZIP 文件后，第一行的命令必须输出第二行的内容。";
     compare: "Check that this report belongs to this bundle. The command in the first line must print the \
         second line.",
         "核对本报告与该归档包是否对应。第一行的命令必须输出第二行的内容。";
@@ -219,6 +257,12 @@ macro_rules! sentences {
                     }
                 }
             )*
+
+            /// The patterns of all sentences, for the test that the fonts cover them.
+            #[cfg(test)]
+            pub fn patterns(self) -> Vec<&'static str> {
+                vec![$(self.pick($english, $chinese)),*]
+            }
         }
     };
 }
@@ -266,16 +310,12 @@ sentences! {
         "{name}（截至第 {entries} 条，{day}）";
     copied(copies: &str): "Signed checkpoints are also stored outside Quorate: {copies}.",
         "已签名的检查点也存放在 Quorate 之外：{copies}。";
-    /// For outcomes that are shown with a change although the filter does not match them.
     outside(count: u64):
-        "Results that do not match the filter: {count}. The table shows them next to their changes, but the \
-         bundle does not contain them.",
-        "有 {count} 条结果不符合筛选条件：表中随其变更列出，但归档包内不含。";
-    /// For entries that the tables omit.
+        "Entries outside the period or the filter that complete a row: {count}. The bundle does not contain them.",
+        "有 {count} 条条目在时间范围或筛选条件之外，用于补全表中的行；归档包内不含。";
     unlisted(count: u64):
-        "Not listed: successful sign-ins, exports, starts of Quorate and other routine entries ({count}). The \
-         bundle contains them.",
-        "未列出：成功登录、导出、Quorate 启动及其他日常条目（{count} 条）；归档包内包含。";
+        "Appendix C counts routine entries, such as sign-ins and scheduled snapshots ({count}).",
+        "登录、按计划创建的快照等日常条目（{count} 条）在附录 C 中计数。";
     /// For a table that does not have all rows.
     capped(title: &str, shown: u64, total: u64):
         "{title}: the table shows the first {shown} of {total}. The bundle contains all.",
@@ -287,18 +327,55 @@ sentences! {
         "Characters that the fonts of this document do not contain are shown by their code points, such as \
          \\u{{1f600}}: {count}.",
         "有 {count} 个字符不在本文件的字体之内，以码位显示，如 \\u{{1f600}}。";
-    /// For an outcome whose change began before these entries.
-    began_before(intent: u64): "Requested in entry {intent}, which is not part of this report.",
-        "申请见第 {intent} 条，不在本报告内。";
     entry_number(seq: u64): "entry {seq}", "第 {seq} 条";
-    changed(name: &str, before: &str, after: &str): "{name}: from {before} to {after}",
-        "{name}：从{before}变为{after}";
-    added(name: &str, role: &str): "{name}: added as {role}", "{name}：加入，角色为{role}";
-    removed_from(name: &str, role: &str): "{name}: removed, was {role}", "{name}：移除，原为{role}";
-    more_members(count: usize): "and {count} more members", "另有 {count} 个成员";
+    appendix(letter: &str, title: &str): "Appendix {letter}: {title}", "附录 {letter}：{title}";
+    on_next_page(count: usize): "The list continues on the next page, with {count} more.", "另有 {count} 项见下一页。";
+    partly_outside(count: u64): "Its entries outside the period or the filter: {count}.",
+        "其中 {count} 条条目在时间范围或筛选条件之外。";
+    source(source: &str): "Source: {source}.", "来源：{source}。";
+    loss(loss: &str): "Data loss (estimated): {loss}.", "申请时估计的损失：{loss}。";
+    undone(time: &str): "Undone at {time}.", "已于 {time} 撤销。";
+    overridden(checks: &str): "Forced, although the checks refused it: {checks}.", "检查未通过，仍强制执行：{checks}。";
+    members_left(names: &str): "Removed {names}.", "移除 {names}。";
+    members_joined(names: &str, role: &str): "Added {names} as {role}.", "添加 {names}，角色为{role}。";
+    members_became(names: &str, role: &str): "Changed {names} to {role}.", "{names} 变为{role}。";
+    voters(now: usize, before: usize): "Voters: {now} (before: {before}).", "投票成员：{now} 个（之前：{before} 个）。";
+    now_and_before(now: &str, before: &str): "{now} (before: {before}).", "{now}（之前：{before}）。";
+    tolerates_many(count: u64): "Tolerates {count} failures", "可容忍 {count} 个故障";
+    leader_moved(old: &str, new: &str): "Leadership moved from {old} to {new}.", "领导权从 {old} 移至 {new}。";
+    leader_is(name: &str): "The leader is now {name}.", "现在的领导者是 {name}。";
+    rebooted(names: &str): "Rebooted {names}.", "已重启 {names} 的主机。";
+    restarted(names: &str): "Restarted {names}.", "已重启 {names}。";
+    and_more(names: &str, count: usize): "{names} and {count} more", "{names} 及另外 {count} 个";
+    more_clusters(count: usize): "More clusters or groups that changed: {count}.", "另有 {count} 个集群或组发生变更。";
+    earlier_remarks(count: usize): "Earlier pauses, failures and other events: {count}.", "之前的暂停、失败及其他事件：{count} 项。";
 }
 
 impl Words {
+    /// The first names in alphabetical order, and the number of the others.
+    pub fn list<T: AsRef<str>>(self, names: impl IntoIterator<Item = T>) -> String {
+        const MAX_NAMES: usize = 7;
+        let mut names: Vec<String> = names
+            .into_iter()
+            .map(|name| name.as_ref().to_owned())
+            .collect();
+        names.sort();
+        match names.split_off(names.len().min(MAX_NAMES)).len() {
+            0 => names.join(", "),
+            more => self.and_more(&names.join(", "), more),
+        }
+    }
+
+    /// `failures` is negative if voters are missing for a quorum.
+    pub fn tolerance(self, failures: i64) -> String {
+        match u64::try_from(failures) {
+            Err(_) => self.no_quorum().to_owned(),
+            Ok(0) => self.tolerates_none().to_owned(),
+            Ok(1) => self.tolerates_one().to_owned(),
+            Ok(count) => self.tolerates_many(count),
+        }
+    }
+
     /// The sentence under the title.
     pub fn scope(self, shown: u64, size: u64) -> String {
         if shown == size {

@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
+use quorate_audit_report::RecordedJob;
 use quorate_domain::{permission::allows, plan, policy::Restraint};
 use quorate_model::{
     ClusterName, MaintenanceEnd, Permission, Plan, PlanState, PlanStepState,
@@ -282,7 +283,18 @@ fn permissions(plan: &Plan) -> impl Iterator<Item = Permission> + use<> {
 
 /// An audit entry about `plan`: by `operator`, or by Quorate.
 fn draft(operator: Option<&Operator>, action: AuditAction, plan: &Plan, what: &str) -> Draft {
-    let text = format!("{}: {what}", plan.title);
+    let job = RecordedJob::of_plan(plan);
+    let mut text = format!("{}: {what}", plan.title);
+    match (&job.recovery, action, plan.state) {
+        (Some(recovery), AuditAction::PlanRequested, _) => {
+            text = format!("{text} {}", recovery.source_and_loss());
+        }
+        // Its outcome names the source.
+        (Some(recovery), AuditAction::PlanEnded, PlanState::Succeeded) => {
+            text = format!("{text} {}", recovery.estimate());
+        }
+        _ => {}
+    }
     let mut draft = match operator {
         Some(operator) => Draft::by(operator, EntryKind::Console, action, text),
         None => Draft::console(action, text),
@@ -295,6 +307,6 @@ fn draft(operator: Option<&Operator>, action: AuditAction, plan: &Plan, what: &s
     draft.group.clone_from(&plan.group);
     draft.ticket.clone_from(&plan.ticket);
     let step = plan.current().map(|(at, _)| at + 1);
-    draft.sent = json!({"plan": plan.id, "digest": plan.digest, "step": step});
+    draft.sent = json!({"plan": plan.id, "digest": plan.digest, "step": step, "job": job});
     draft
 }

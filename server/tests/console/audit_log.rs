@@ -144,6 +144,9 @@ async fn audit_page_form_downloads_files() {
             .body(body)
             .send()
     };
+    let report = post("format=zip").await.unwrap();
+    assert_eq!(report.headers()["content-type"], "application/zip");
+    assert!(report.bytes().await.unwrap().starts_with(b"PK"));
     let answer = post("format=csv&kind=console").await.unwrap();
     assert_eq!(answer.status(), 200);
     assert!(
@@ -384,6 +387,7 @@ async fn auditor_verifies_report_and_bundle_from_one_download() {
     assert_eq!(answer.headers()["content-type"], "application/zip");
     let disposition = answer.headers()["content-disposition"].to_str().unwrap();
     assert!(disposition.ends_with(".zip\""), "{disposition}");
+    let name = disposition.split('"').nth(1).unwrap().to_owned();
     let package = answer.bytes().await.unwrap();
     let keys = get(console.get("/api/v1/audit/keys")).await.text().await;
 
@@ -413,13 +417,33 @@ async fn auditor_verifies_report_and_bundle_from_one_download() {
     let report = commands[1].split(' ').nth(3).unwrap();
     let report = std::fs::read(at(report.strip_suffix(".manifest").unwrap())).unwrap();
     let report = pdf_text::File::read(&report).text();
-    assert!(report.lines().any(|line| line == commands[0]), "{report}");
+    let printed = |begin: &str| report.lines().find(|line| line.starts_with(begin)).unwrap();
+    let (_, digest) = run_typed(printed("sha256sum "), folder.path());
+    assert!(
+        report.lines().any(|line| line == digest.trim_end()),
+        "{digest}\n{report}"
+    );
 
-    // The file as it was downloaded can be checked, too.
-    let verify = "quorate audit verify download.zip --key keys.txt";
-    let (done, output) = run_typed(verify, folder.path());
+    // The command in the report checks the file as it was downloaded.
+    std::fs::write(at(&name), &package).unwrap();
+    let (done, output) = run_typed(printed("quorate audit verify "), folder.path());
     assert_eq!(done.status.code(), Some(0), "{output}");
     assert_eq!(output.matches("proved     ").count(), 2, "{output}");
+
+    // A genuine report with the genuine bundle of another export proves nothing.
+    let export = console.call("POST", "/api/v1/audit/exports");
+    let later = get(export.json(&json!({ "format": "bundle" }))).await;
+    std::fs::write(at("later.tar"), later.bytes().await.unwrap()).unwrap();
+    let mix = "python3 -m zipfile -c mixed.zip later.tar *.pdf *.manifest \
+        && quorate audit verify mixed.zip --key keys.txt";
+    let (done, output) = run_typed(mix, folder.path());
+    assert_eq!(done.status.code(), Some(1), "{output}");
+    assert!(
+        output.ends_with("is not the report of this bundle\nNOT PROVED\n"),
+        "{output}"
+    );
+
+    let verify = "quorate audit verify download.zip --key keys.txt";
     let mut changed = package.to_vec();
     let middle = changed.len() / 2;
     changed[middle] ^= 4;

@@ -184,7 +184,7 @@ fn export_uses_the_filters_of_the_list() {
     for expected in [
         "name=\"cluster\" value=\"vault-eu\"",
         "action=\"/audit/exports\"",
-        "value=\"pdf\"",
+        "value=\"zip\"",
         "name=\"language\"",
     ] {
         assert!(html.contains(expected), "{expected}: {html}");

@@ -9,7 +9,7 @@ use std::{
 };
 
 use flate2::{Compression, write::DeflateEncoder};
-use quorate_audit_report::{CheckpointCopy, Language, ReportContext, ReportData, ReportError};
+use quorate_audit_report::{CheckpointCopy, Language, ReportCollector, ReportContext, ReportError};
 use quorate_audit_verify::{
     bundle::{Bundle, BundleError, BundleTrailer},
     checkpoint::Signed,
@@ -119,8 +119,12 @@ impl ExportPlan {
 
     /// Writes the bundle, and a report about its content.
     fn report(&self, directory: &Path, runs: mpsc::Receiver<Run>) -> Result<Export, BundleError> {
-        let mut data = ReportData::default().with_people(self.people.clone());
-        let bundle = self.bundle(directory, runs, |bytes, shown| data.entry(bytes, shown))?;
+        let mut collector = ReportCollector::new(self.people.clone(), &self.filter);
+        let bundle = self.bundle(directory, runs, |bytes, shown| {
+            collector.entry(bytes, shown)
+        })?;
+        let data = collector.finish();
+        let package = (self.options.format == Format::Zip).then(|| self.name(Format::Zip));
         let context = ReportContext {
             language: self.options.language,
             made_by: &self.options.made_by,
@@ -134,6 +138,7 @@ impl ExportPlan {
                 name: bundle.name.clone(),
                 sha256: bundle.sha256,
             },
+            package: package.as_deref(),
             copies: &self.copies,
         };
         let report = quorate_audit_report::pdf(&data, &context).map_err(|error| match error {

@@ -1,10 +1,15 @@
 //! Reports of hostile texts and of very long logs.
 
+use quorate_audit_verify::personal::People;
 use quorate_model::audit::Filter;
 use serde_json::json;
 
 use super::{File, entry, gathered, made_in, promoted, promotion, refusal, seen_state, text_of};
-use crate::{Language, MAX_CHANGES, MAX_OTHERS, ReportData};
+use crate::{
+    Language, ReportCollector,
+    job::JobState,
+    report_data::{MAX_JOBS, MAX_OTHERS},
+};
 
 #[test]
 fn arbitrary_user_text_is_rendered_safely() {
@@ -65,8 +70,8 @@ fn arbitrary_user_text_is_rendered_safely() {
 
 #[test]
 fn long_logs_are_capped_with_a_notice() {
-    let mut data = ReportData::default();
-    let most = u64::try_from(MAX_CHANGES).unwrap();
+    let mut data = ReportCollector::new(People::default(), &Filter::default());
+    let most = u64::try_from(MAX_JOBS).unwrap();
     for change in 0..most + 20 {
         let seq = change * 2 + 1;
         data.entry(&promotion(seq), true).unwrap();
@@ -76,18 +81,23 @@ fn long_logs_are_capped_with_a_notice() {
         let seq = 2 * (most + 20) + 1 + u64::try_from(seq).unwrap();
         data.entry(&refusal(seq, "no"), true).unwrap();
     }
-    assert_eq!(data.changes.rows.len(), MAX_CHANGES);
-    assert_eq!(data.changes.total, most + 20);
-    assert_eq!(data.outcomes[0], most + 20);
-    assert_eq!(data.open, 0);
+    let mut data = data.finish();
+    assert_eq!(data.jobs.rows.len(), MAX_JOBS);
+    assert_eq!(data.jobs.total, most + 20);
+    assert_eq!(data.in_jobs, 2 * (most + 20));
+    assert_eq!(data.jobs.rows.last().unwrap().seq, 2 * most - 1);
+    assert!(
+        data.jobs
+            .rows
+            .iter()
+            .all(|job| job.state == JobState::Succeeded)
+    );
     assert_eq!(data.refusals.rows.len(), MAX_OTHERS);
     // Only three changes are laid out here; the test is about the notice for the others.
-    data.changes.rows.truncate(3);
+    data.jobs.rows.truncate(3);
     data.refusals.rows.truncate(3);
     let text = text_of(&made_in(Language::English, &data, &Filter::default()));
-    assert!(text.contains(
-        "Changes to clusters: the table shows the first 3 of 2,020. The bundle contains all."
-    ));
+    assert!(text.contains("Jobs: the table shows the first 3 of 2,020. The bundle contains all."));
     assert!(text.contains(
         "Refused requests: the table shows the first 3 of 503. The bundle contains all."
     ));

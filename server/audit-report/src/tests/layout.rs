@@ -49,7 +49,7 @@ impl SampleLog {
         let mut change = json!({
             "kind": "intent", "action": "promote", "cluster": CLUSTER, "member": "91bc3c398fb3c146",
             "reason": "The member has caught up after the disk was replaced.", "ticket": "OPS-4711",
-            "text": "Promote", "seen": state("learner"),
+            "text": format!("Promote {MEMBER} to voter."), "seen": state("learner"),
             "actor": person("https://sso.example", subject, "operator-1", "oidc"),
             "approvals": [{
                 "by": person("local", "0193-1", "admin-1", "password"), "at": "2026-11-21T14:01:07.000Z",
@@ -99,10 +99,7 @@ fn sample(changes: usize) -> ReportData {
             "Token backup was created until 2027-01-01: operator on all clusters.",
         ),
         ("token_revoked", "Token backup was revoked."),
-        (
-            "session_ended",
-            "Session 5e551f0a77c2b9d4 of operator-2 was ended.",
-        ),
+        ("session_ended", "A session of operator-2 was ended."),
         (
             "role_mapping_changed",
             "The roles of groups changed. Denied: the group contractors.",
@@ -153,7 +150,7 @@ fn lists_every_change_to_access() {
         "Account created Account operator-2 was created: viewer on all clusters.",
         "Roles changed Account operator-2 has operator on",
         "Token revoked Token backup was revoked.",
-        "Session ended Session 5e551f0a77c2b9d4 of operator-2 was ended.",
+        "Session ended A session of operator-2 was ended.",
         "Roles of groups changed The roles of groups changed. Denied: the group contractors.",
         "Maintenance forced Maintenance of",
     ] {
@@ -177,7 +174,10 @@ fn shows_names_whole_and_identifiers_only_for_shared_names() {
         "operator-1".to_owned(),
     ] {
         let mut words = text.lines().flat_map(|line| line.split(' '));
-        assert!(words.any(|word| word == name), "{name}\n{text}");
+        assert!(
+            words.any(|word| word.trim_matches(['(', ')']) == name),
+            "{name}\n{text}"
+        );
     }
     assert!(text.lines().any(|line| line == "a41") && text.lines().any(|line| line == "b52"));
     assert!(
@@ -221,8 +221,8 @@ fn title_page_lists_all_chapters_with_their_pages() {
         let lines: Vec<&str> = pages[0].lines().collect();
         let words = crate::words::Words(language);
         for title in [
-            words.summary(),
-            words.changes(),
+            words.appendix("D", words.summary()).as_str(),
+            words.jobs(),
             words.access(),
             words.verification(),
         ] {

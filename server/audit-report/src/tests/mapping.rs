@@ -46,6 +46,8 @@ fn ocsf_events_have_all_required_fields() {
         (promotion(2), 6003, 3, 99),
         (promoted(3, 2), 6003, 3, 1),
         (refusal(4, "no"), 6003, 4, 2),
+        (access("snapshot_removed"), 6003, 4, 1),
+        (access("backup_deleted"), 6003, 4, 1),
         (failed(5), 3002, 1, 2),
         (access("sign_in"), 3002, 1, 1),
         (access("sign_out"), 3002, 2, 1),
@@ -100,7 +102,7 @@ fn ocsf_events_have_all_required_fields() {
 fn ocsf_event_names_entry_change_and_subject() {
     let event = mapped(&promotion(2));
     assert_eq!(event["metadata"]["uid"], "quorate.example/log/2");
-    assert_eq!(event["metadata"]["correlation_uid"], "0193-a");
+    assert_eq!(event["metadata"]["correlation_uid"], "change-2");
     assert_eq!(
         event["resources"][0],
         json!({"type": "cluster", "name": "vault-eu", "uid": "vault-eu"})

@@ -326,10 +326,11 @@ impl Access {
         };
         let name = self.account_table.by_id(&account).await?;
         let name = name.map_or_else(|| display_key(&account), |stored| stored.account.name);
-        let text = format!("Session {short} of {name} was ended.");
+        let text = format!("A session of {name} was ended.");
         let service = self.clone();
         let hash = hash.to_owned();
-        let draft = Draft::access(operator, AuditAction::SessionEnded, text).naming(&name);
+        let mut draft = Draft::access(operator, AuditAction::SessionEnded, text).naming(&name);
+        draft.sent = serde_json::json!({ "session": short });
         self.core
             .recorded(draft, async move {
                 let _settled = service.sessions.rotations.pause().await;

@@ -3,6 +3,7 @@
 //! Checks run in this order: permission, request format, changes of the cluster since the preview,
 //! preflight rules, writable audit log. After that the intent is durable and the change runs.
 
+use quorate_audit_report::RecordedJob;
 use quorate_domain::change;
 use quorate_model::{
     Action, Approvals, AuthMethod, Change, ChangeId, ClusterName, ClusterView, PartOf, Preview,
@@ -26,6 +27,7 @@ use request::{trimmed, validate_action};
 /// its own, and may use the slot that its plan holds.
 pub(crate) struct Mandate {
     pub(crate) part_of: PartOf,
+    pub(crate) job: RecordedJob,
     pub(crate) approvals: Option<Approvals>,
 }
 

@@ -8,6 +8,7 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
+use quorate_audit_report::RecordedJob;
 use quorate_domain::maintenance;
 use quorate_model::{
     ClusterName, Maintenance, MaintenanceEnd, MaintenanceTarget, MemberId, Permission, Reservation,
@@ -543,7 +544,7 @@ fn for_cluster(mut draft: Draft, about: &Maintenance, cluster: &ClusterName) -> 
         .unwrap_or_default();
     draft.sent = json!({
         "maintenance": about.id, "members": members, "expect": about.request.expect, "until": about.until,
-        "plan": about.plan,
+        "plan": about.plan, "job": RecordedJob::of_maintenance(about, cluster),
     });
     draft
 }

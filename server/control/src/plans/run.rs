@@ -4,6 +4,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::Draft;
+use quorate_audit_report::RecordedJob;
 use quorate_domain::{
     plan,
     plan::{Next, StepChange, StepEvidence, Work},
@@ -21,8 +22,10 @@ use super::{
     permissions,
 };
 use crate::{
-    ChangeParameters, ControlError, Operator, Result, approvals::Requester,
-    changes::actions::Mandate, monitor::ClusterMonitor,
+    ChangeParameters, ControlError, Operator, Result,
+    approvals::Requester,
+    changes::{actions::Mandate, running::audited_state},
+    monitor::ClusterMonitor,
 };
 
 const CHECK_EVERY: Duration = Duration::from_millis(300);
@@ -43,6 +46,13 @@ pub(super) struct StepFacts {
 }
 
 impl StepFacts {
+    /// Records how a plan has left its cluster. One group does not show that for a whole program.
+    fn add_state(&self, entry: &mut Draft) {
+        if self.monitor.group == entry.group {
+            entry.seen = audited_state(&self.view, &[]);
+        }
+    }
+
     pub(super) fn with<T>(&self, decide: impl FnOnce(&StepEvidence<'_>) -> T) -> T {
         self.monitor.with_group_table(|group_table| {
             decide(&StepEvidence {
@@ -157,7 +167,10 @@ impl Plans {
             pause = RETRY_AFTER;
         }
         facts.with(|evidence| plan::advance(&mut plan, &next, evidence, now));
-        let entry = entry_for(&next, &before, &plan, facts.change.as_ref());
+        let mut entry = entry_for(&next, &before, &plan, facts.change.as_ref());
+        if let Some(entry) = entry.as_mut().filter(|_| plan.state.is_final()) {
+            facts.add_state(entry);
+        }
         if entry.is_some() || needs_saving(&before, &plan) {
             self.update(run, plan, &requester, entry).await?;
         } else if plan != before {
@@ -287,8 +300,9 @@ impl Plans {
         outcome: String,
         entry: impl FnOnce(&Plan) -> Option<Draft>,
     ) -> Result<Plan> {
+        let has_started = plan.has_started();
         // A policy waits after its plan, even if no step has run.
-        let has_way_on = plan.has_started() || matches!(plan.goal, Goal::Reshape { .. });
+        let has_way_on = has_started || matches!(plan.goal, Goal::Reshape { .. });
         let facts = self.read_facts(&mut plan).await?;
         if let Some(id) = plan.current().and_then(|(_, step)| step.change.as_ref()) {
             let change = self.changes.find(id).await?;
@@ -310,8 +324,11 @@ impl Plans {
             Some(facts) => facts.with(|evidence| end(Some(evidence))),
             None => end(None),
         }
-        self.update(run, plan.clone(), requester, entry(&plan))
-            .await?;
+        let mut entry = entry(&plan);
+        if has_started && let (Some(entry), Some(facts)) = (&mut entry, &facts) {
+            facts.add_state(entry);
+        }
+        self.update(run, plan.clone(), requester, entry).await?;
         // The client releases it when its command has returned.
         let is_claimed = plan.current().is_some_and(|(_, step)| step.claimed);
         if let Some(own) = facts
@@ -502,6 +519,7 @@ impl Plans {
         };
         let mandate = Mandate {
             part_of: PartOf::Plan(plan.id.clone()),
+            job: RecordedJob::of_plan(plan),
             approvals: plan.approvals.clone(),
         };
         self.changes

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use quorate_audit_report::RecordedJob;
 use quorate_domain::{plan, text};
 use quorate_model::{
     AuthMethod, Check, ClusterName, ClusterView, Goal, Level, Permission, Plan, PlanRequest,
@@ -175,8 +176,10 @@ impl Plans {
         draft.reason = Some(plan.reason.clone());
         draft.seen = seen;
         let steps = steps_of(&plan);
-        draft.sent =
-            json!({"plan": plan.id, "digest": plan.digest, "goal": plan.goal, "steps": steps});
+        draft.sent = json!({
+            "plan": plan.id, "digest": plan.digest, "goal": plan.goal, "steps": steps,
+            "job": RecordedJob::of_plan(&plan),
+        });
         add_evidence(&mut draft, proved.as_ref());
         self.save_authorized(&mut plan, &requester, draft, key.as_ref())
             .await?;

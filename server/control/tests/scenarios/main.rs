@@ -37,6 +37,7 @@ mod plans;
 mod policies;
 mod postgresql;
 mod reload;
+mod report_jobs;
 mod restart;
 mod restore_tests;
 mod revocation;

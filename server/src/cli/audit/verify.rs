@@ -260,7 +260,7 @@ fn is_zip(beginning: &[u8]) -> bool {
     beginning.starts_with(b"PK\x03\x04")
 }
 
-/// Verifies the bundle in a ZIP file, and that its report is the one that Quorate signed.
+/// Verifies the bundle in a ZIP file, and that its report is the one that Quorate signed for this bundle.
 fn verify_zip(file: File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
     let mut buffer = vec![0; RECOMMENDED_BUFFER_SIZE];
     let archive = ZipArchive::from_file(file, &mut buffer).context(DAMAGED)?;
@@ -271,26 +271,45 @@ fn verify_zip(file: File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
         found.push((name, entry.wayfinder()));
     }
     let unpacked = |ending: &str| -> anyhow::Result<(String, File)> {
-        let member = found.iter().find(|(name, _)| name.ends_with(ending));
-        let (name, location) =
-            member.with_context(|| format!("the ZIP file has no {ending} file"))?;
+        let mut members = found
+            .iter()
+            .filter(|(name, _)| name.to_lowercase().ends_with(ending));
+        // A second report would not be checked.
+        let (Some((name, location)), None) = (members.next(), members.next()) else {
+            anyhow::bail!("the ZIP file must have exactly one {ending} file");
+        };
         let file = unpack(&archive, *location).with_context(|| format!("cannot unpack {name}"))?;
         Ok((name.clone(), file))
     };
     let (_, records) = unpacked(".tar")?;
-    let whole = bundle(records, known);
-    if known.keys.is_empty() {
-        return Ok(whole);
-    }
+    let mut proof = match verify::bundle(records, known) {
+        Ok(proof) => proof,
+        Err(error) => return Ok(not_proved(error)),
+    };
     let (name, report) = unpacked(".pdf")?;
-    let (_, mut manifest) = unpacked(".pdf.manifest")?;
-    let mut note = String::new();
-    manifest.read_to_string(&mut note)?;
-    let signed = signed_export(&name, report, &note, known.keys)?;
-    Ok(match signed {
-        Exit::Done => whole,
-        other => other,
-    })
+    let note = std::io::read_to_string(unpacked(".pdf.manifest")?.1)?;
+    let manifest = SignedNote::parse(&note).ok();
+    let is_of_bundle = |manifest: Manifest| {
+        Some(manifest.root) == proof.root
+            && manifest.filter == proof.filter.as_deref().unwrap_or("{}")
+    };
+    if proof.holds()
+        && !manifest
+            .as_ref()
+            .and_then(Manifest::of)
+            .is_some_and(is_of_bundle)
+    {
+        proof.fault(format!("{name} is not the report of this bundle"));
+    }
+    if known.keys.is_empty() {
+        proof.note(format!("{name} is only checked with --key"));
+    }
+    // Readers go by the last line, so nothing may follow a failure.
+    let exit = print_report(&proof);
+    if known.keys.is_empty() || !proof.is_complete() {
+        return Ok(exit);
+    }
+    signed_export(&name, report, &note, known.keys)
 }
 
 /// Unpacks a file to a temporary one, which disappears when closed.

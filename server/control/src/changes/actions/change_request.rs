@@ -9,8 +9,8 @@ use quorate_domain::{
 };
 use quorate_model::{
     Action, ApprovalRequirement, Approvals, AuthMethod, Axis, Change, ChangeId, ChangeState, Check,
-    ClusterName, ClusterView, Level, Needed, Permission, Preview, ReasonCode, StepRecord,
-    StepState, StepText,
+    ClusterName, ClusterView, Level, Needed, Permission, Preview, ReasonCode, RecoveryOperation,
+    StepRecord, StepState, StepText,
     audit::{AuditAction, EntryKind, Outcome},
 };
 use serde_json::{Value, json};
@@ -257,7 +257,7 @@ impl ChangeRequest {
                 None => Err(self.busy(view).await),
             };
         }
-        let mut draft = self.draft(EntryKind::Intent, format!("{}.", change.title));
+        let mut draft = self.draft(EntryKind::Intent, self.intent_text(&change));
         draft.change = Some(change.id.clone());
         draft.approvals = change
             .approvals
@@ -265,8 +265,9 @@ impl ChangeRequest {
             .flat_map(|approvals| approvals.given.clone())
             .collect();
         draft.seen = audited_state(view, &change.checks);
-        if let (Some(seen), Some(part_of)) = (draft.seen.as_object_mut(), &change.part_of) {
-            seen.insert("part_of".to_owned(), json!(part_of));
+        if let (Some(seen), Some(mandate)) = (draft.seen.as_object_mut(), &self.mandate) {
+            seen.insert("part_of".to_owned(), json!(mandate.part_of));
+            seen.insert("job".to_owned(), json!(mandate.job));
         }
         add_evidence(&mut draft, proved.as_ref());
         draft.sent = serde_json::to_value(&change.prepared.step).unwrap_or(Value::Null);
@@ -282,6 +283,37 @@ impl ChangeRequest {
         let operator = self.operator.clone();
         running::start(&self.changes, monitor, change.clone(), operator, intent).await;
         Ok(change)
+    }
+
+    /// A recovery may leave all members as they were, so its steps state what happens to the data.
+    fn intent_text(&self, change: &Change) -> String {
+        let recovery = self
+            .mandate
+            .as_ref()
+            .and_then(|mandate| mandate.job.recovery.as_ref());
+        match (&self.action, recovery) {
+            (
+                Action::Recover {
+                    operation: RecoveryOperation::Restore { .. },
+                },
+                Some(recovery),
+            ) => {
+                format!(
+                    "Replace all data of {}. {}",
+                    self.cluster,
+                    recovery.source_and_loss()
+                )
+            }
+            (
+                Action::Recover {
+                    operation: RecoveryOperation::Adopt { .. },
+                },
+                Some(recovery),
+            ) => {
+                format!("{}. {}", change.title, recovery.source_and_loss())
+            }
+            _ => format!("{}.", change.title),
+        }
     }
 
     async fn busy(&self, view: &ClusterView) -> ControlError {

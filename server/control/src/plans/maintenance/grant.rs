@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures::{StreamExt as _, future::join_all, stream};
 use quorate_audit_log::Draft;
+use quorate_audit_report::RecordedJob;
 use quorate_domain::{
     maintenance,
     maintenance::{Queued, Stop},
@@ -214,12 +215,17 @@ impl Maintenances {
                 .iter()
                 .filter(|verdict| verdict.cluster == *monitor.name())
                 .flat_map(|verdict| &verdict.checks);
+            let refusals = checks.clone().filter(|check| check.level == Level::Refuse);
+            let overridden: Vec<_> = refusals.map(|check| text::reason(check.code)).collect();
             let codes: Vec<_> = checks
                 .map(|check| json!({"code": check.code, "level": check.level}))
                 .collect();
             let name = monitor.name().as_str();
             let state = audited_state(&monitor.view(now), &[]);
-            seen.insert(name, json!({"clusters": {name: state}, "checks": codes}));
+            seen.insert(
+                name,
+                json!({"clusters": {name: state}, "checks": codes, "overridden": overridden}),
+            );
         }
         let entry = Draft {
             reason: Some(maintenance.request.reason.clone()),
@@ -514,6 +520,7 @@ impl Maintenances {
             };
             let mandate = Mandate {
                 part_of: PartOf::Maintenance(maintenance.id.clone()),
+                job: RecordedJob::of_maintenance(maintenance, monitor.name()),
                 approvals: None,
             };
             let mut change = self
