@@ -50,6 +50,7 @@ use quorate_control::{
     SnapshotSchedule, StorageSettings, step_up::StepUpRules,
 };
 use quorate_drivers::ConnectionSettings;
+pub use quorate_model::INSTALLED_CONFIGURATION;
 use serde::Deserialize;
 use server::{DatabaseSection, ServerSection};
 pub use server::{Listen, STREAMS_RENEWED_EVERY};
@@ -63,9 +64,6 @@ use crate::{
     http::listening::{break_glass::BreakGlassSocket, tls::TlsFiles},
     identity::TrustedProxies,
 };
-
-/// The configuration file of the installed service, used if no other is given.
-pub const INSTALLED_CONFIGURATION: &str = "/etc/quorate/quorate.toml";
 
 /// The annotated example file: every key with its default. It is a valid configuration.
 #[must_use]
@@ -228,7 +226,18 @@ impl Configuration {
                 addition.map_err(|error| ConfigurationError::one(format!("{file}: {error}")))?;
             origins.merge(&mut table, file, addition, "", &mut errors);
         }
-        Self::from_table(table, errors).map_err(|error| origins.locate(error))
+        let mut configuration =
+            Self::from_table(table, errors).map_err(|error| origins.locate(error))?;
+        for (cluster, file) in configuration
+            .clusters
+            .iter_mut()
+            .rev()
+            .zip(origins.files_of_clusters().rev())
+        {
+            let file = std::path::absolute(file).unwrap_or_else(|_| file.into());
+            cluster.registration.cluster_file = Some(file.display().to_string());
+        }
+        Ok(configuration)
     }
 
     fn from_table(table: Table, mut errors: KeyErrors) -> Result<Self, ConfigurationError> {

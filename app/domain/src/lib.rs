@@ -14,11 +14,9 @@ pub mod text;
 pub use rules::{
     access::{approval, password, permission},
     activity, health, job, member_history,
-    observe::{
-        groups, hosts, identity, lag, leader, outside_change, participation, quorum, readiness,
-    },
+    observe::{groups, hosts, identity, lag, leader, outside_change, participation, quorum},
     planning::{change, maintenance, plan, plan::recovery, policy},
-    preflight, snapshots, urgency, view,
+    preflight, readiness, snapshots, urgency, view,
 };
 
 #[cfg(test)]

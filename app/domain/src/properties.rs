@@ -17,6 +17,7 @@ use crate::{
 };
 
 mod bad_day;
+mod readiness;
 mod retention;
 mod urgency;
 

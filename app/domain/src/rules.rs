@@ -1,5 +1,5 @@
 //! Decisions about a cluster. Each of `observe`, `issues`, `preflight` and `planning` imports only
-//! those before it; `health` and `view` combine them.
+//! those before it; `health`, `view` and `readiness` combine them.
 
 pub mod access;
 pub mod activity;
@@ -10,6 +10,7 @@ pub mod member_history;
 pub mod observe;
 pub mod planning;
 pub mod preflight;
+pub mod readiness;
 pub mod snapshots;
 pub mod urgency;
 pub mod view;

@@ -243,6 +243,7 @@ impl TestCluster {
     pub fn registration(&self) -> Registration {
         Registration {
             config_file: None,
+            cluster_file: None,
             policy: None,
             name: "vault-eu".into(),
             kind: self.kind,

@@ -19,6 +19,7 @@ mod plans;
 mod platform;
 pub(crate) mod pods;
 mod policy;
+pub(crate) mod readiness;
 mod reasons;
 mod recovery;
 mod states;

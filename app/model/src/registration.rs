@@ -9,6 +9,9 @@ use crate::{
     StatefulSet, Thresholds,
 };
 
+/// The configuration that commands find by default.
+pub const INSTALLED_CONFIGURATION: &str = "/etc/quorate/quorate.toml";
+
 /// The maintenance, the plan and the policy of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenWork {
@@ -81,6 +84,8 @@ pub struct Registration {
     pub policy: Option<Policy>,
     /// The absolute path of Quorate's configuration, unless commands find it by default.
     pub config_file: Option<String>,
+    /// The absolute path of the file with this cluster's block, unless that is the main file.
+    pub cluster_file: Option<String>,
 }
 
 impl Registration {

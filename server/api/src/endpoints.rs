@@ -1,8 +1,8 @@
 //! Every call of the API below `/api/v1`, as a type whose fields are the parameters of its path.
 
 use quorate_model::{
-    ActivityItem, ClusterPolicy, GroupRow, HeldSnapshots, HostSummary, Preview, RecoveryOptions,
-    RestoreTest, ScheduleStatus, StartedRun, StopPreview, UnreadableWork,
+    ActivityItem, ClusterPolicy, ClusterReadiness, GroupRow, HeldSnapshots, HostSummary, Preview,
+    RecoveryOptions, RestoreTest, ScheduleStatus, StartedRun, StopPreview, UnreadableWork,
     audit::{Entry, LogStatus},
 };
 use reqwest::{Method, StatusCode};
@@ -309,6 +309,12 @@ endpoints! {
         dry_run: PlanResponse,
         response: ACCEPTED PlanResponse,
         errors: [403, 404, 409, 422, 429, 503],
+    }
+
+    /// What would work if a member, a zone or everything were lost now, and the step for each thing that is missing.
+    GetReadiness { name: String }: GET "/clusters/{name}/readiness" {
+        response: OK ClusterReadiness,
+        errors: [404, 503],
     }
 
     /// List what to try before a recovery, and its sources, best first.

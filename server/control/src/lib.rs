@@ -26,6 +26,7 @@ mod lifecycle;
 mod monitor;
 mod notify;
 mod plans;
+mod readiness;
 mod reload;
 mod snapshots;
 #[cfg(feature = "test-hooks")]
@@ -83,6 +84,7 @@ pub use monitor::{
 };
 pub use notify::{
     Notification, NotificationReceiver, Notifications, NotifiedIssue, ReceiverSettings,
+    deliveries::save_receiver_test,
 };
 pub use plans::{
     Plans, blocks::Blocks, defragmentation::DefragmentSchedule, maintenance::Maintenances,
@@ -106,6 +108,7 @@ pub use quorate_database::{Postgres, PostgresFacts, cause as database_cause};
 pub use quorate_model::Operator;
 pub use quorate_object_storage::{Recipients, StorageSettings};
 pub use quorate_schedule::Schedule;
+pub use readiness::{OfflineReadiness, ReadinessChecks, ReadinessSettings};
 pub use reload::{Reload, Reloaded};
 pub use snapshots::{
     DIRECTORY as SNAPSHOT_DIRECTORY, SnapshotLimits, SnapshotSchedule, Snapshots,
@@ -132,6 +135,7 @@ pub struct Services {
     pub notifications: Notifications,
     pub plans: Plans,
     pub policies: Policies,
+    pub readiness: ReadinessChecks,
     pub schedules: Schedules,
     pub sessions: Sessions,
     pub sign_in: SignIn,

@@ -12,8 +12,8 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use crate::{
     Access, Accounts, ApprovalPolicy, AuditAdministration, AuditLog, AuditSink, Backups, Changes,
     ClusterSetup, Control, ControlError, Core, Database, DefragmentSchedule, Monitor,
-    Notifications, Plans, Policies, Result, RoleMapping, Schedules, ServerLock, Services, Sessions,
-    SignIn, SnapshotSchedule, Snapshots, StepUp,
+    Notifications, Plans, Policies, ReadinessChecks, Result, RoleMapping, Schedules, ServerLock,
+    Services, Sessions, SignIn, SnapshotSchedule, Snapshots, StepUp,
     approvals::ApprovalService,
     auth::{
         passwords::Passwords,
@@ -234,6 +234,11 @@ impl Control {
         };
         let plans = Plans::new(&changes, &snapshots, &database);
         plans.defragmentation.set(settings.defragmentation);
+        let notifications = Notifications::new(
+            &monitor,
+            &changes.approvals,
+            NotificationTable(database.clone()),
+        );
         let services = Services {
             blocks: plans.blocks.clone(),
             maintenance: plans.maintenance.clone(),
@@ -256,11 +261,14 @@ impl Control {
                 running: Arc::default(),
             },
             backups: Backups::new(&monitor, &database),
-            notifications: Notifications::new(
-                &monitor,
-                &changes.approvals,
-                NotificationTable(database.clone()),
-            ),
+            readiness: ReadinessChecks {
+                monitor: monitor.clone(),
+                snapshots: snapshots.clone(),
+                notifications: notifications.clone(),
+                is_read_only: read_only,
+                scores: Arc::default(),
+            },
+            notifications,
             access,
             accounts,
             changes,
@@ -286,6 +294,7 @@ impl Control {
             monitor.start_polling(&cluster);
         }
         core.loops.spawn(self.notifications.clone().watch_issues());
+        core.loops.spawn(self.readiness.clone().run());
         core.loops.spawn(housekeeping::run(self.clone()));
         core.loops.spawn(monitor.clone().save_states());
         core.loops.spawn(monitor.clone().watch_hosts());

@@ -16,6 +16,7 @@ use tokio::{sync::watch, time::Instant};
 
 use crate::{Core, Monitor, Result, approvals::ApprovalService};
 
+pub(crate) mod deliveries;
 mod receiver_state;
 mod relevant;
 pub(crate) mod store;
@@ -80,6 +81,9 @@ pub struct ReceiverSettings {
 /// A receiver of notifications.
 pub trait NotificationReceiver: Send + Sync {
     fn settings(&self) -> &ReceiverSettings;
+
+    /// Where its messages go. It may contain a secret.
+    fn destination(&self) -> &str;
 
     /// Returns `Ok` once the receiver has accepted the notification, within a time limit of its own.
     /// The error is a readable reason without secrets.
@@ -350,6 +354,11 @@ impl Delivery {
         .increment(1);
         if result.is_ok() {
             record_delivery(&self.service.monitor, name, &notification.issues);
+        }
+        if result.is_ok() || self.failed_attempts > 0 {
+            self.service
+                .save_delivery(&*self.receiver, result.is_ok())
+                .await;
         }
         let mut failing = self.service.monitor.failing_receivers.0.lock();
         match result {

@@ -60,6 +60,8 @@ enum Command {
         #[command(flatten)]
         read: ReadArgs,
     },
+    /// Show what would work in an emergency, and how to complete the rest; exits with 1 if something is missing
+    Readiness(crate::readiness::ReadinessArgs),
     /// List the Raft groups of a program with many groups
     Groups {
         /// Name of the cluster
@@ -284,6 +286,7 @@ async fn execute(client: &ApiClient, command: Command) -> Result<Exit, CtlError>
     match command {
         Command::Clusters(read) => clusters::list(client, &read).await,
         Command::Hosts(read) => clusters::list_hosts(client, &read).await,
+        Command::Readiness(args) => args.execute(client).await,
         Command::Inspect(args) => args.execute(client).await,
         Command::Show {
             cluster,

@@ -16,6 +16,7 @@ pub mod output;
 mod plans;
 mod policy;
 mod preview;
+mod readiness;
 mod reboot;
 mod runner;
 mod saved_logins;
@@ -37,4 +38,5 @@ pub use self::{
         recovery::RecoveryArgs,
     },
     preview::confirmed,
+    readiness::print_readiness,
 };

@@ -12,9 +12,11 @@ use clap::Args;
 use futures::future::join_all;
 use line::{CheckLine, CheckMark};
 use quorate_control::{
-    ClusterDiagnosis, ControlError, StorageSettings, diagnose, unreadable_work, unusual_join_rules,
+    ClusterDiagnosis, ControlError, NotificationReceiver, OfflineReadiness, ReadinessSettings,
+    StorageSettings, diagnose, unreadable_work, unusual_join_rules,
 };
 use quorate_ctl::{Exit, output};
+use quorate_model::{ClusterReadiness, ReadinessCode, ReadinessState};
 use serde::Deserialize;
 use serde_json::json;
 use service::{InstalledService, UNIT};
@@ -200,8 +202,23 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
         (Ok(found), None) => lines.extend(found.iter().map(CheckLine::of_unreadable)),
         (Err(error), _) | (_, Some(error)) => lines.push(saved_state_line(error, configuration)),
     }
-    for (cluster, diagnosis) in configuration.clusters.iter().zip(&diagnoses.clusters) {
-        lines.extend(cluster_lines(cluster, diagnosis));
+    let readiness = offline_readiness(configuration).await;
+    for ((cluster, setup), diagnosis) in configuration
+        .clusters
+        .iter()
+        .zip(&setups)
+        .zip(&diagnoses.clusters)
+    {
+        let own = cluster_lines(cluster, diagnosis);
+        // A problem comes first, and would be repeated as the cause.
+        let has_problem = own.iter().any(|line| line.result == CheckMark::Failure);
+        lines.extend(own);
+        if !has_problem {
+            lines.extend(readiness_line(
+                cluster.name(),
+                &readiness.of_cluster(setup, diagnosis),
+            ));
+        }
     }
     if configuration.clusters.is_empty() {
         lines.push(CheckLine::new(
@@ -211,6 +228,40 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
         ));
     }
     Ok(lines)
+}
+
+pub async fn offline_readiness(configuration: &Configuration) -> OfflineReadiness {
+    // A receiver whose files cannot be read reaches nobody.
+    let configured = notifications::receivers(&configuration.notify).unwrap_or_default();
+    let mut receivers: Vec<&dyn NotificationReceiver> = Vec::new();
+    for receiver in &configured {
+        receivers.push(receiver);
+    }
+    OfflineReadiness::read(ReadinessSettings {
+        data_dir: &configuration.data_dir,
+        storage: &configuration.storage,
+        schedules: &configuration.schedules,
+        needs_storage: configuration.snapshots.needs_storage,
+        receivers,
+        is_read_only: configuration.read_only,
+    })
+    .await
+}
+
+/// `None` if nothing is missing. A lack of tolerance is an issue already.
+fn readiness_line(cluster: &str, readiness: &ClusterReadiness) -> Option<CheckLine> {
+    let mut causes = String::new();
+    for item in &readiness.items {
+        if item.state == ReadinessState::Missing
+            && item.code != ReadinessCode::MemberLoss
+            && !causes.contains(&item.text)
+        {
+            causes.extend([" ", item.text.as_str()]);
+        }
+    }
+    let hint = format!("`quorate ctl readiness {cluster}` prints the steps.");
+    let line = CheckLine::new(CheckMark::Warning, cluster, causes.trim());
+    (!causes.is_empty()).then(|| line.with_code("readiness").with_hint(Some(&hint)))
 }
 
 fn certificate_line(configuration: &Configuration) -> Option<CheckLine> {

@@ -17,8 +17,10 @@ use error::ConnectFailure;
 use installation::Installation;
 pub use options::ConnectArgs;
 use preparation::Preparation;
-use quorate_control::{ClusterDiagnosis, diagnose, saved_name_of, suggested_join_rules};
-use quorate_ctl::{Exit, output};
+use quorate_control::{
+    ClusterDiagnosis, ClusterSetup, OfflineReadiness, diagnose, saved_name_of, suggested_join_rules,
+};
+use quorate_ctl::{Exit, output, print_readiness};
 use quorate_domain::{
     identity::ClusterIdentity,
     text::{POD_ADD_BLOCK, Platform},
@@ -27,7 +29,7 @@ use quorate_drivers::{
     http::address_of,
     recognition::{RecognitionFailure, RecognizedBackend, recognize},
 };
-use quorate_model::{IssueCode, Kind, Observation};
+use quorate_model::{ClusterReadiness, IssueCode, Kind};
 use serde::Serialize;
 use url::Url;
 
@@ -47,6 +49,7 @@ struct Connected {
     file: Option<PathBuf>,
     /// The cluster's page, if a running server has read that file.
     url: Option<String>,
+    readiness: Option<ClusterReadiness>,
 }
 
 impl ConnectArgs {
@@ -115,13 +118,20 @@ impl ConnectArgs {
             pod_rule: None,
             hosts: String::new(),
         };
-        if let Some(observation) = self.test(&mut block, &url, installation).await?
-            && kubernetes::complete(&mut block, &url, &transport, &observation).await
+        let mut tested = self.test(&mut block, &url, installation).await?;
+        if let Some((_, diagnosis)) = &tested
+            && kubernetes::complete(&mut block, &url, &transport, &diagnosis.observation).await
         {
             output::print_error("The members are pods, and respond at other names.");
-            self.test(&mut block, &url, installation).await?;
+            tested = self.test(&mut block, &url, installation).await?;
         }
-        self.finish(block, installation).await
+        let readiness = match tested {
+            Some((setup, diagnosis)) => {
+                Some(readiness_of(&block, setup, &diagnosis, installation).await?)
+            }
+            None => None,
+        };
+        self.finish(block, readiness, installation).await
     }
 
     /// Two names for one cluster would allow two changes at the same time.
@@ -149,13 +159,13 @@ impl ConnectArgs {
         }
     }
 
-    /// Runs the tests of `quorate check`. Adds to the block what they have found, and returns the last poll.
+    /// Runs the tests of `quorate check`. Adds to the block what they have found.
     async fn test(
         &self,
         block: &mut Block<'_>,
         url: &Url,
         installation: Option<&Installation>,
-    ) -> Result<Option<Observation>, ConnectFailure> {
+    ) -> Result<Option<(ClusterSetup, ClusterDiagnosis)>, ConnectFailure> {
         let configuration =
             block.parse(installation.map(|installation| &installation.configuration))?;
         let setups = serve::setups(&configuration)?;
@@ -184,10 +194,7 @@ impl ConnectArgs {
                 self.require_unknown(installation, &identity).await?;
             }
         }
-        Ok(diagnoses
-            .clusters
-            .first()
-            .map(|diagnosis| diagnosis.observation.clone()))
+        Ok(setups.into_iter().zip(diagnoses.clusters).next())
     }
 
     /// The issues of a cluster do not matter here: one in trouble needs a console most.
@@ -256,9 +263,9 @@ impl ConnectArgs {
     async fn finish(
         &self,
         block: Block<'_>,
+        readiness: Option<ClusterReadiness>,
         installation: Option<&Installation>,
     ) -> Result<(), ConnectFailure> {
-        let suggests_systemd = block.suggests_systemd();
         let mut connected = Connected {
             toml: block.to_toml(),
             name: block.name,
@@ -266,24 +273,10 @@ impl ConnectArgs {
             seeds: block.seeds,
             file: None,
             url: None,
+            readiness,
         };
         let name = &connected.name;
         let mut closing = Vec::new();
-        if self.lacks_join_rules() && block.pod_rule.is_none() {
-            let step = if block.suggested_rules.is_empty() {
-                "list their addresses in join_allowed"
-            } else {
-                "check the suggested join_allowed, remove its #"
-            };
-            closing.push(format!(
-                "Before you add or replace members, {step}, and reload the configuration."
-            ));
-        }
-        if suggests_systemd {
-            closing.push(format!(
-                "If the members are systemd services, remove both # of [clusters.hosts], reload, and run `quorate ctl inspect {name}`."
-            ));
-        }
         match installation.filter(|_| self.write) {
             Some(installation) => {
                 let file = installation.add(name, &connected.toml)?;
@@ -315,10 +308,42 @@ impl ConnectArgs {
         } else {
             output::print_error("");
             output::print_verbatim(connected.toml.trim_end());
+            if let Some(mut readiness) = connected.readiness {
+                // The steps need a cluster that is connected.
+                if connected.file.is_none() {
+                    readiness
+                        .items
+                        .iter_mut()
+                        .for_each(|item| item.next_steps.clear());
+                }
+                output::print_error("");
+                print_readiness(name, &readiness, output::print_error);
+            }
         }
         output::print_error_lines(format!("\n{}", closing.join("\n")));
         Ok(())
     }
+}
+
+/// Of the block as it will be in the configuration. It may have grown since the test.
+async fn readiness_of(
+    block: &Block<'_>,
+    mut setup: ClusterSetup,
+    diagnosis: &ClusterDiagnosis,
+    installation: Option<&Installation>,
+) -> Result<ClusterReadiness, ConnectFailure> {
+    if let Some(cluster) = block.parse(None)?.clusters.pop() {
+        setup.registration = cluster.registration;
+        setup.join_allowed = cluster.join_allowed;
+    }
+    let offline = match installation {
+        Some(installation) => {
+            installation.set_files(&mut setup.registration);
+            check::offline_readiness(&installation.configuration).await
+        }
+        None => OfflineReadiness::default(),
+    };
+    Ok(offline.of_cluster(&setup, diagnosis))
 }
 
 /// For a backend that the user has named, because a proxy hides the pages that identify it.

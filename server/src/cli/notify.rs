@@ -1,8 +1,9 @@
 //! `quorate notify`: tests the receivers of notifications, whether or not the server is running.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_control::save_receiver_test;
 use quorate_ctl::{Exit, output};
 
 use super::{INSTALLED_CONFIGURATION, errors, privileges};
@@ -54,15 +55,26 @@ impl NotifyArgs {
         };
         // Root could read secrets that the service cannot read.
         let root = privileges::Root::Kept;
-        privileges::run_as_owner(&configuration.data_dir, root, send_test(receiver))
+        privileges::run_as_owner(
+            &configuration.data_dir,
+            root,
+            send_test(receiver, &configuration.data_dir),
+        )
     }
 }
 
-async fn send_test(configured: ConfiguredReceiver) -> anyhow::Result<Exit> {
+async fn send_test(configured: ConfiguredReceiver, data_dir: &Path) -> anyhow::Result<Exit> {
     let mut exit = Exit::Done;
     for receiver in notifications::receivers(&[configured])? {
         let name = receiver.name();
-        match receiver.send_test().await {
+        let result = receiver.send_test().await;
+        if let Err(error) = save_receiver_test(data_dir, &receiver, result.is_ok()).await {
+            let error = anyhow::Error::from(error);
+            output::print_error(format!(
+                "warning: readiness will not show this test ({error:#}). Run this command with sudo."
+            ));
+        }
+        match result {
             Ok(response) => output::print_marked(format!("ok    {name}: {response}")),
             Err(error) => {
                 exit = Exit::Failed;

@@ -272,6 +272,7 @@ impl ClusterSection {
             ca_file: self.ca_file.as_deref().map(absolute_path),
             tls_server_name: self.tls_server_name.clone(),
             config_file: None,
+            cluster_file: None,
             policy,
             hosts: std::mem::take(&mut self.hosts).validate(kind?, path, errors),
         };

@@ -128,6 +128,13 @@ impl Origins {
         }
     }
 
+    /// The file of each `[[clusters]]` block of the additions. They follow those of the main file.
+    pub fn files_of_clusters(&self) -> impl DoubleEndedIterator<Item = &str> {
+        self.0
+            .iter()
+            .filter_map(|(_, origin)| Some(origin.rsplit_once(": clusters[")?.0))
+    }
+
     /// Names the file in the errors of keys that an addition has set.
     pub fn locate(&self, mut error: ConfigurationError) -> ConfigurationError {
         for message in &mut error.messages {

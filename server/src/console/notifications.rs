@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use quorate_app::base::BasePath;
 use quorate_audit_sinks::{JsonWebhook, TlsCredentials};
 use quorate_control::{Notification, NotificationReceiver, ReceiverSettings};
-use quorate_model::Timestamp;
+use quorate_model::{Secret, Timestamp};
 use serde_json::Value;
 use time::OffsetDateTime;
 use url::Url;
@@ -29,6 +29,7 @@ const REPEAT_EVERY: Duration = Duration::from_secs(60);
 pub struct Receiver {
     settings: ReceiverSettings,
     kind: ReceiverKind,
+    destination: Secret,
     client: JsonWebhook,
     links: Links,
 }
@@ -77,6 +78,7 @@ impl Receiver {
                 repeat_every: is_alertmanager.then_some(REPEAT_EVERY),
             },
             kind: block.kind,
+            destination: Secret::new(url.to_string()),
             client: JsonWebhook::new(url, token, &tls)?,
             links: Links(BasePath::default()),
         })
@@ -127,6 +129,10 @@ impl Receiver {
 }
 
 impl NotificationReceiver for Receiver {
+    fn destination(&self) -> &str {
+        self.destination.reveal()
+    }
+
     fn settings(&self) -> &ReceiverSettings {
         &self.settings
     }

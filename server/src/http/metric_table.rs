@@ -22,6 +22,7 @@ pub const METRICS: &[(&str, MetricType, &str)] = &[
     ("quorate_cluster_issues", Gauge, "Open issues."),
     ("quorate_cluster_issues_by_severity", Gauge, "Open issues by severity."),
     ("quorate_cluster_policy", Gauge, "1 for the state of the policy; absent without a policy."),
+    ("quorate_cluster_readiness", Gauge, "For each `code` of readiness: 1 ready, 0 missing, NaN unknown or not applicable."),
     ("quorate_cluster_zones", Gauge, "Zones with members."),
     ("quorate_cluster_zones_critical", Gauge, "Zones whose loss would cost the quorum."),
     ("quorate_zone_survives_loss", Gauge, "1 if the voters outside this zone are a majority; NaN once it is empty. Up to 16 zones."),

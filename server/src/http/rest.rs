@@ -57,6 +57,7 @@ fn authenticated_routes() -> Vec<Route> {
         route(changes::cancel),
         route(clusters::list),
         route(clusters::get),
+        route(clusters::get_readiness),
         route(deployments::get),
         route(deployments::save),
         route(clusters::list_groups),

@@ -70,6 +70,7 @@ impl Running {
                 ca_file: None,
                 tls_server_name: None,
                 config_file: None,
+                cluster_file: None,
                 policy: None,
                 hosts: ClusterHosts::default(),
             },

@@ -56,6 +56,7 @@ mod policies;
 mod printed_commands;
 mod program;
 mod proxied;
+mod readiness;
 mod reboot;
 mod recovery;
 mod recovery_plans;

@@ -153,6 +153,21 @@ async fn new_user_connects_openbao() {
     let next = user.follow(&next, "credential-missing").await;
     let connected = user.connects(&next, "openbao").await;
     assert_eq!(connected["name"], "openbao");
+    // The printed policy allows no restore, and the printed step adds that.
+    let restore = &connected["readiness"]["items"][5];
+    let lacks = "lacks `update` on sys/storage/raft/snapshot";
+    assert!(
+        restore["text"].as_str().unwrap().contains(lacks),
+        "{restore}"
+    );
+    let step = restore["next_steps"][0]["command"].as_str().unwrap();
+    let output = user.shell(step, &user.variables).await;
+    assert!(output.status.success(), "{step}: {output:?}");
+    let (code, printed) = user.server.check().await;
+    assert!(
+        code == 0 && printed.contains("readiness: ") && !printed.contains(lacks),
+        "{printed}"
+    );
     let token = user.server.path("openbao.token");
     assert_eq!(
         fs::metadata(&token).unwrap().permissions().mode() & 0o077,

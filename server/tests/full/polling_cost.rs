@@ -50,6 +50,7 @@ fn setup(connection: ConnectionSettings) -> ClusterSetup {
             ca_file: None,
             tls_server_name: None,
             config_file: None,
+            cluster_file: None,
             policy: None,
             hosts: ClusterHosts::default(),
         },

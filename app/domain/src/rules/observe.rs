@@ -10,7 +10,7 @@ pub(crate) mod links;
 pub mod outside_change;
 pub mod participation;
 pub mod quorum;
-pub mod readiness;
+pub mod serving;
 pub(super) mod status;
 pub(super) mod traffic;
 pub(super) mod trends;

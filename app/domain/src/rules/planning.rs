@@ -4,4 +4,4 @@ pub mod change;
 pub mod maintenance;
 pub mod plan;
 pub mod policy;
-mod project;
+pub(super) mod project;

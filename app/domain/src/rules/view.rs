@@ -17,8 +17,8 @@ use crate::{
         observe::{
             leader,
             leader::CLAIM_HOLDS_MS,
-            links, readiness,
-            readiness::ReadinessEvidence,
+            links, serving,
+            serving::ReadinessEvidence,
             status::{ClusterStatus, MemberStatus},
             traffic::zone_round_trips,
             zones::zones,
@@ -281,7 +281,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Issue]) -
     let progress = status.observation.progress.get(&member.id);
     let traffic = memory.recent_traffic(&member.id, status.now);
     let traffic = traffic.filter(|_| row.answering);
-    let readiness = readiness::readiness(ReadinessEvidence {
+    let readiness = serving::readiness(ReadinessEvidence {
         answer: row
             .report
             .map(|report| &report.answer)
@@ -337,7 +337,7 @@ fn member(status: &ClusterStatus<'_>, row: &MemberStatus<'_>, found: &[Issue]) -
         unseal: row.report.and_then(|report| report.response.unseal),
         participation: row.participation.clone(),
         readiness,
-        reads: readiness::reads(readiness, agreed),
+        reads: serving::reads(readiness, agreed),
         names_leader: says.and_then(|says| says.names_leader.clone()),
         claims_leadership: says.is_some_and(|says| says.claims_leadership),
         instance: says.and_then(|says| says.instance.clone()),

@@ -105,6 +105,15 @@ pub trait BackendTexts {
         None
     }
 
+    /// Gives Quorate's credential the permissions that these notes of capabilities name.
+    fn permission_step(
+        &self,
+        _leader: Option<CommandEndpoint<'_>>,
+        _notes: &[&str],
+    ) -> Option<NextStep> {
+        None
+    }
+
     /// Allows enough requests for the paths that Quorate reads.
     fn rate_limit_command(&self, _node: CommandEndpoint<'_>) -> Option<String> {
         None

@@ -444,6 +444,7 @@ pub fn initial_state(cluster: &Cluster) -> ClusterState {
     ClusterState {
         registration: Registration {
             config_file: None,
+            cluster_file: None,
             policy: None,
             name: "model".into(),
             kind: cluster.kind,

@@ -40,6 +40,7 @@ fn settings(directory: &Path, clusters: &[SimulatedCluster]) -> Settings {
         .map(|(number, cluster)| ClusterSetup {
             registration: Registration {
                 config_file: None,
+                cluster_file: None,
                 policy: None,
                 name: format!("cluster-{number}").into(),
                 kind: Kind::Simulated,

@@ -200,6 +200,12 @@ const TABLES: &str = "
          state TEXT NOT NULL
      ) STRICT;
 
+     CREATE TABLE notification_deliveries (
+         name TEXT PRIMARY KEY,
+         destination TEXT NOT NULL,
+         accepted_at TEXT
+     ) STRICT;
+
      CREATE TABLE policies (
          name TEXT PRIMARY KEY,
          state TEXT NOT NULL

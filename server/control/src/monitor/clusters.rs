@@ -7,16 +7,18 @@ use std::{
 };
 
 use parking_lot::RwLock;
-use quorate_domain::permission::allows;
+use quorate_domain::{permission::allows, readiness::JoinFacts};
 use quorate_driver_api::Driver;
-use quorate_model::{Action, ClusterName, Permission, Registration, audit::AuditAction};
+use quorate_model::{
+    Action, ClusterName, ClusterView, Permission, Registration, audit::AuditAction,
+};
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard};
 
 use super::{
     ClusterMonitor,
     cluster_client::ClusterClient,
     cluster_metrics,
-    join_rules::{Address, JoinRule, correction, peer_url_instead},
+    join_rules::{Address, JoinRule, correction, facts, peer_url_instead},
     store::{ClusterTable, SavedClusterState},
     watch,
     watch::{CheckedSetup, ClusterScope},
@@ -102,6 +104,14 @@ impl ClusterMonitor {
             Action::AddLearner { address, .. } => self.may_join_at(address),
             _ => Ok(()),
         }
+    }
+
+    pub(crate) fn join_facts(&self, view: &ClusterView) -> JoinFacts {
+        facts(
+            &self.join_allowed.get(),
+            self.state.read().observation.as_ref(),
+            view,
+        )
     }
 
     pub(crate) fn may_join_at(&self, address: &str) -> Result<()> {

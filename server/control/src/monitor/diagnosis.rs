@@ -5,11 +5,11 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use quorate_domain::identity::ClusterIdentity;
+use quorate_domain::{health::Memory, identity::ClusterIdentity};
 use quorate_driver_api::{Depth, Diagnosis, Driver, PollContext, parse_origin};
 use quorate_model::{
-    ClusterName, ClusterView, Issue, IssueCode, Member, MemberView, Membership, NodeReport, Note,
-    Observation, Severity,
+    ClusterName, ClusterView, Installation, Issue, IssueCode, Member, MemberView, Membership,
+    NodeReport, Note, Observation, Severity,
 };
 use tokio::time::Instant;
 
@@ -17,6 +17,7 @@ use super::{
     ClusterMonitor,
     cluster_client::ClusterClient,
     clusters::ClusterSetup,
+    join_rules::JoinRule,
     store::{SavedClusterState, read_states},
     watch::{DISCOVERY, POLL_TIMEOUT},
 };
@@ -48,6 +49,31 @@ pub struct ClusterDiagnosis {
     pub issues: Vec<Issue>,
     /// The last poll.
     pub observation: Observation,
+    memory: Memory,
+    installations: Vec<Installation>,
+}
+
+impl ClusterDiagnosis {
+    /// A monitor that has made the same polls, with the settings of `setup`.
+    pub(crate) fn monitor(&self, setup: &ClusterSetup, is_read_only: bool) -> ClusterMonitor {
+        let mut registration = setup.registration.clone();
+        registration.read_only |= is_read_only;
+        let client = ClusterClient::new(Arc::clone(&setup.driver));
+        let rules = setup
+            .join_allowed
+            .iter()
+            .filter_map(|rule| JoinRule::parse(rule));
+        let saved = SavedClusterState {
+            installations: self.installations.clone(),
+            ..SavedClusterState::default()
+        };
+        let mut monitor =
+            ClusterMonitor::new(registration, client, rules.collect(), setup.polling, saved);
+        let state = monitor.state.get_mut();
+        state.observation = Some(self.observation.clone());
+        state.memory = self.memory.clone();
+        monitor
+    }
 }
 
 /// Tests the seeds and watches each cluster for some seconds, starting from the state that the server
@@ -179,6 +205,8 @@ async fn diagnose_cluster(setup: &ClusterSetup, saved: SavedClusterState) -> Clu
         unused_seeds,
         issues,
         observation,
+        memory: monitor.state.read().memory.clone(),
+        installations: monitor.registration().hosts.installations.clone(),
     }
 }
 

@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use ipnet::IpNet;
-use quorate_domain::text::Platform;
-use quorate_model::{Kind, Member, Observation};
+use quorate_domain::{readiness::JoinFacts, text::Platform};
+use quorate_model::{ClusterView, Kind, Member, Observation};
 
 /// One entry of `join_allowed`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,6 +101,33 @@ impl JoinRule {
             Hosts::Domain(domain) => written(scheme, &format!("*.{domain}"), port),
             Hosts::Network(network) => written(scheme, &network.to_string(), port),
         }
+    }
+
+    /// An allowed address with the scheme and the port of a member, on a new host if possible.
+    fn example(&self, members: &[Address]) -> Option<String> {
+        let is_exact = matches!((&self.hosts, self.port), (Hosts::One(_), Port::Written(_)));
+        let model = members.iter().find(|member| {
+            let difference = self.difference(member);
+            // Members that share a host have different ports.
+            let is_common = members.iter().all(|other| other.port == member.port);
+            !difference.scheme && (!difference.port || is_exact || !is_common)
+        })?;
+        let host = match &self.hosts {
+            Hosts::One(host) => host.clone(),
+            Hosts::Domain(domain) => format!("new-member.{domain}"),
+            Hosts::Network(network) => {
+                let mut hosts = network.hosts().rev().map(|host| host.to_string());
+                let free = hosts.find(|host| members.iter().all(|member| member.host != *host));
+                free.unwrap_or_else(|| network.addr().to_string())
+            }
+        };
+        let is_taken = members.iter().any(|member| member.host == host);
+        let port = match self.port {
+            Port::Any if is_taken => Port::Written(u16::MAX),
+            Port::Any => model.port,
+            port => port,
+        };
+        Some(written(self.scheme.as_deref(), &host, port))
     }
 
     /// The allowed host whose first label is `short`.
@@ -473,7 +500,28 @@ fn split_port(text: &str) -> Option<(&str, Option<u16>)> {
 /// Entries of `join_allowed` for the networks or domains of the members.
 #[must_use]
 pub fn suggested_join_rules(observation: &Observation) -> Vec<String> {
-    let members = joining_addresses(observation);
+    suggested_for(&joining_addresses(observation))
+}
+
+pub(super) fn facts(
+    rules: &[JoinRule],
+    observation: Option<&Observation>,
+    view: &ClusterView,
+) -> JoinFacts {
+    let mut members = observation.map(joining_addresses).unwrap_or_default();
+    let hosts = view.groups.iter().flat_map(|groups| &groups.hosts);
+    members.extend(hosts.filter_map(|host| Address::parse(&host.address)));
+    JoinFacts {
+        rules: rules.iter().map(|rule| rule.text.clone()).collect(),
+        examples: rules
+            .iter()
+            .filter_map(|rule| rule.example(&members))
+            .collect(),
+        suggested_rules: suggested_for(&members),
+    }
+}
+
+fn suggested_for(members: &[Address]) -> Vec<String> {
     let rule = |member: &Address| {
         let is_common = members.iter().all(|other| other.port == member.port);
         let port = if is_common { member.port } else { Port::Any };

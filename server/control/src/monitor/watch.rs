@@ -235,20 +235,25 @@ impl ClusterMonitor {
     /// often than a leader's claim is valid. So this is the state at the last poll, with its present age,
     /// until the next poll is overdue.
     pub(crate) fn overview(&self, now: Timestamp) -> ClusterView {
-        let valid = milliseconds(self.intervals().longest() + 2 * POLL_TIMEOUT);
-        let polled_at = self
-            .state
-            .read()
-            .observation
-            .as_ref()
-            .map(|poll| poll.taken_at);
-        match polled_at.filter(|at| now.since(*at) <= valid) {
+        match self.current_poll_at(now) {
             Some(at) => ClusterView {
                 age_ms: Some(now.since(at)),
                 ..self.view(at)
             },
             None => self.view(now),
         }
+    }
+
+    /// The time of the last poll, unless the next one is overdue.
+    pub(crate) fn current_poll_at(&self, now: Timestamp) -> Option<Timestamp> {
+        let valid = milliseconds(self.intervals().longest() + 2 * POLL_TIMEOUT);
+        let polled_at = self.state.read().observation.as_ref()?.taken_at;
+        (now.since(polled_at) <= valid).then_some(polled_at)
+    }
+
+    /// When the verdict, the leader or the members that respond last changed.
+    pub(crate) fn changed_at(&self) -> Option<Instant> {
+        self.schedule.lock().changed
     }
 
     fn intervals(&self) -> PollIntervals {

@@ -59,7 +59,7 @@ pub async fn recovery_without_server(
     })
 }
 
-fn in_situation<T>(
+pub(crate) fn in_situation<T>(
     program: &ClusterMonitor,
     monitor: &ClusterMonitor,
     view: &ClusterView,

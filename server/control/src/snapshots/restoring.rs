@@ -8,12 +8,13 @@ use std::{
 
 use futures::{Stream, StreamExt as _};
 use quorate_audit_log::signing_keys;
+use quorate_domain::readiness::SnapshotFacts;
 use quorate_model::{ClusterName, CopyState, RestorableSnapshot};
 use quorate_object_storage::SnapshotName;
 use tokio::io::AsyncWriteExt as _;
 
 use super::{DIRECTORY, digest};
-use crate::{ControlError, Result, Snapshot, Snapshots, base::new_id};
+use crate::{ControlError, Result, Snapshot, Snapshots, base::new_id, monitor::ClusterMonitor};
 
 const STAGED: &str = "restore";
 
@@ -24,21 +25,55 @@ impl Snapshots {
         cluster: &ClusterName,
     ) -> Result<Vec<RestorableSnapshot>> {
         let snapshots = self.snapshot_table.of_cluster(cluster).await?;
-        let restorable = |snapshot: Snapshot| {
-            Some(RestorableSnapshot {
-                is_encrypted: snapshot.encrypted.is_some()
-                    || snapshot.copies.iter().any(|copy| copy.encrypted),
-                sha256: snapshot.sha256?,
-                size_bytes: snapshot.bytes.unwrap_or_default(),
-                origin: snapshot.origin?,
-                test: snapshot.restore_test,
-                id: snapshot.id,
-                at: snapshot.at,
-                index: snapshot.index,
-            })
-        };
         let existing = snapshots.into_iter().filter(Snapshot::exists);
         Ok(existing.filter_map(restorable).collect())
+    }
+
+    /// Also returns the newest snapshot that exists. Does not read the store.
+    pub(crate) fn readiness_facts(
+        &self,
+        cluster: &ClusterMonitor,
+    ) -> (SnapshotFacts, Option<RestorableSnapshot>) {
+        let mut facts = self
+            .settings
+            .get()
+            .readiness_facts(cluster.scope().get(), self.local.needs_storage());
+        facts.are_listed = true;
+        let recent = self
+            .summaries
+            .lock()
+            .get(cluster.name())
+            .map(|summary| summary.recent.clone());
+        let newest = recent.into_iter().flatten().find_map(|mut snapshot| {
+            // Somebody may have deleted or cut off the file.
+            let size = snapshot
+                .file
+                .as_ref()
+                .and_then(|file| file.metadata().ok())
+                .map(|file| file.len());
+            snapshot.here &= size
+                == snapshot
+                    .encrypted
+                    .as_ref()
+                    .map(|digest| digest.bytes)
+                    .or(snapshot.bytes);
+            snapshot.exists().then_some(snapshot)
+        });
+        if let Some(newest) = &newest {
+            let unlisted = self.unlisted.lock();
+            facts.is_verified = newest.here;
+            for copy in newest
+                .copies
+                .iter()
+                .filter(|copy| copy.state == CopyState::Stored)
+            {
+                if !unlisted.contains_key(&(cluster.name().clone(), copy.storage.clone())) {
+                    facts.is_verified |= !copy.unread;
+                    facts.stored_in.push(copy.storage.clone());
+                }
+            }
+        }
+        (facts, newest.and_then(restorable))
     }
 
     fn staged_file(&self, cluster: &ClusterName, id: &str) -> PathBuf {
@@ -205,6 +240,20 @@ impl Snapshots {
         };
         fetch.await.map_err(|error| error.to_string())
     }
+}
+
+fn restorable(snapshot: Snapshot) -> Option<RestorableSnapshot> {
+    Some(RestorableSnapshot {
+        is_encrypted: snapshot.encrypted.is_some()
+            || snapshot.copies.iter().any(|copy| copy.encrypted),
+        sha256: snapshot.sha256?,
+        size_bytes: snapshot.bytes.unwrap_or_default(),
+        origin: snapshot.origin?,
+        test: snapshot.restore_test,
+        id: snapshot.id,
+        at: snapshot.at,
+        index: snapshot.index,
+    })
 }
 
 fn other_content() -> ControlError {

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
-use quorate_domain::text::listed;
+use quorate_domain::{readiness::SnapshotFacts, text::listed};
 use quorate_model::{ClusterName, ClusterSelector, KeepRule, Timestamp};
 use quorate_object_storage::StorageSettings;
 use quorate_schedule::{Schedule, ScheduleProgress};
@@ -60,6 +60,19 @@ impl SnapshotSettings {
         self.schedules
             .iter()
             .filter(move |schedule| schedule.covers(cluster))
+    }
+
+    /// Without the facts about the newest snapshot.
+    pub(crate) fn readiness_facts(&self, cluster: Scope<'_>, needs_storage: bool) -> SnapshotFacts {
+        SnapshotFacts {
+            has_schedule: self.covering(cluster).next().is_some(),
+            storage: self
+                .storages_for(cluster)
+                .next()
+                .map(|storage| storage.name.clone()),
+            needs_storage,
+            ..SnapshotFacts::default()
+        }
     }
 
     pub(crate) fn tests_required_since(

@@ -231,6 +231,7 @@ pub fn settings_with(directory: &std::path::Path, driver: Arc<dyn Driver>) -> Se
         clusters: vec![ClusterSetup {
             registration: Registration {
                 config_file: None,
+                cluster_file: None,
                 policy: None,
                 name: ClusterName::from(CLUSTER),
                 kind: Kind::Simulated,

@@ -75,6 +75,10 @@ impl Receiver {
 }
 
 impl NotificationReceiver for Receiver {
+    fn destination(&self) -> &str {
+        "memory"
+    }
+
     fn settings(&self) -> &ReceiverSettings {
         &self.settings
     }

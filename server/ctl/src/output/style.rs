@@ -53,7 +53,7 @@ impl ColourMode {
 /// Accepts the names of the REST API and the words of the pages.
 pub fn of_status(word: &str) -> Style {
     match word.trim().to_lowercase().replace('_', " ").as_str() {
-        "ok" | "in sync" | "succeeded" | "valid" | "passed" => GOOD,
+        "ok" | "ready" | "in sync" | "succeeded" | "valid" | "passed" => GOOD,
         "at risk"
         | "warn"
         | "warning"
@@ -63,6 +63,7 @@ pub fn of_status(word: &str) -> Style {
         | "unconfirmed"
         | "paused"
         | "overdue"
+        | "missing"
         | "unchecked"
         | "unknown"
         | "result unknown"

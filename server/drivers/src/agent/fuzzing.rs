@@ -35,6 +35,7 @@ pub fn evaluate(identity: &[u8], view: &[u8]) -> bool {
         .collect();
     let registration = Registration {
         config_file: None,
+        cluster_file: None,
         policy: None,
         name: ClusterName::from("fuzzed"),
         kind: Kind::Agent,

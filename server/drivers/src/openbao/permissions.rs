@@ -222,6 +222,9 @@ fn evaluate(absent: &[Verb], allowed: Option<&BTreeMap<String, Vec<String>>>) ->
             (true, None) if verb == Verb::Transfer => Some(
                 "The leader steps down, and the cluster elects the next one itself.".to_owned(),
             ),
+            (true, None) if verb == Verb::Recover && allowed.is_none() => Some(
+                "Quorate cannot read the permissions of its token, which needs `update` on sys/capabilities-self.".to_owned(),
+            ),
             (true, None) => None,
         };
         permissions.capabilities.push(Capability {

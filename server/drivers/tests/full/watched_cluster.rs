@@ -36,6 +36,7 @@ impl WatchedCluster {
     pub fn with_thresholds(driver: Arc<dyn Driver>, thresholds: Thresholds) -> Self {
         let registration = Registration {
             config_file: None,
+            cluster_file: None,
             policy: None,
             name: ClusterName::from("real"),
             // Each poll sets it.

@@ -50,6 +50,7 @@ pub fn mutations(body: &Value) -> Vec<(String, Value)> {
 pub fn lasting_view(observation: &Observation) -> ClusterView {
     let registration = Registration {
         config_file: None,
+        cluster_file: None,
         policy: None,
         name: ClusterName::from("mutated"),
         kind: observation.kind,

@@ -9,6 +9,7 @@ use std::{
 
 use quorate_ctl::{Exit, output};
 use quorate_domain::text::quoted;
+use quorate_model::Registration;
 use rustix::process::{getegid, geteuid, getuid};
 
 use super::error::ConnectFailure;
@@ -76,10 +77,20 @@ impl Installation {
                 .any(|folder| path.starts_with(folder))
     }
 
+    fn file_of(&self, cluster: &str) -> PathBuf {
+        additions_dir(&self.file).join(format!("{cluster}.toml"))
+    }
+
+    /// As the server reads them after [`Self::add`].
+    pub fn set_files(&self, cluster: &mut Registration) {
+        cluster.config_file = (!self.is_packaged()).then(|| self.file.display().to_string());
+        cluster.cluster_file = Some(self.file_of(cluster.name.as_str()).display().to_string());
+    }
+
     /// Saves the block in a new file, and keeps that only if the whole configuration is valid with it.
     pub fn add(&self, name: &str, block: &str) -> Result<PathBuf, ConnectFailure> {
         let folder = additions_dir(&self.file);
-        let file = folder.join(format!("{name}.toml"));
+        let file = self.file_of(name);
         let add = || -> io::Result<Option<String>> {
             create(&folder, &file, block)?;
             let error = match Configuration::read(&self.file) {

@@ -79,6 +79,7 @@ fn cluster_setup(cluster: &supervisor::Demo, requests: &Path) -> anyhow::Result<
             ca_file: None,
             tls_server_name: None,
             config_file: None,
+            cluster_file: None,
             // It only replaces failed voters, so it never disagrees with a manual change.
             policy: Some(Policy {
                 replace_after_ms: REPLACE_AFTER.as_secs() * 1_000,

@@ -2,7 +2,9 @@
 
 use quorate_api::{
     ClusterItem, IssueItem, List,
-    endpoints::{GetCluster, GetGroup, ListActivity, ListClusters, ListGroups, ListIssues},
+    endpoints::{
+        GetCluster, GetGroup, GetReadiness, ListActivity, ListClusters, ListGroups, ListIssues,
+    },
 };
 use quorate_model::ActivityQuery;
 
@@ -33,6 +35,15 @@ pub(super) async fn list(call: RestCall<ListClusters>) -> RestResult<ListCluster
 pub(super) async fn get(call: RestCall<GetCluster>) -> RestResult<GetCluster> {
     let monitor = &call.console.control.monitor;
     Ok(json(monitor.view(&call.operator, &call.path.name).await?))
+}
+
+pub(super) async fn get_readiness(call: RestCall<GetReadiness>) -> RestResult<GetReadiness> {
+    let readiness = &call.console.control.readiness;
+    Ok(json(
+        readiness
+            .of_cluster(&call.operator, &call.path.name)
+            .await?,
+    ))
 }
 
 pub(super) async fn list_groups(call: RestCall<ListGroups>) -> RestResult<ListGroups> {

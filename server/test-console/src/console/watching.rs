@@ -79,6 +79,7 @@ impl Console {
                 ca_file: None,
                 tls_server_name: None,
                 config_file: None,
+                cluster_file: None,
                 policy: None,
                 hosts: ClusterHosts::default(),
             },

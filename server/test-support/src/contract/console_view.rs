@@ -38,6 +38,7 @@ fn state_of(observation: &Observation) -> ClusterState {
         ca_file: None,
         tls_server_name: None,
         config_file: None,
+        cluster_file: None,
         policy: None,
         hosts: ClusterHosts::default(),
     };

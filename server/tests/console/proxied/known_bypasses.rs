@@ -305,6 +305,7 @@ fn member(seed: String) -> ClusterSetup {
             ca_file: None,
             tls_server_name: None,
             config_file: None,
+            cluster_file: None,
             policy: None,
             hosts: ClusterHosts::default(),
         },

@@ -1,7 +1,8 @@
-//! The view of a cluster after an edit that went well. Plans judge it with the usual checks.
+//! The view of a cluster after an edit that went well, or after a loss. Plans judge it with the usual checks.
 
 use quorate_model::{
-    ClusterView, Hazard, Issue, MemberId, MemberState, MemberView, Participation, Role,
+    ClusterView, Hazard, Issue, LeaderStatus, MemberId, MemberState, MemberView, Participation,
+    Role, Verdict,
 };
 
 use crate::rules::preflight::projected_quorum;
@@ -66,6 +67,37 @@ pub(super) fn project(view: &mut ClusterView, edit: &Edit<'_>) {
     let voters = view.members.iter().filter(|member| member.votes());
     view.quorum.configs = vec![voters.map(|voter| voter.id.clone()).collect()];
     view.quorum = projected_quorum::with_only(view, |_| true);
+}
+
+/// After this member has failed, and another one leads.
+pub(crate) fn after_loss(view: &ClusterView, lost: &MemberId) -> ClusterView {
+    let mut view = view.clone();
+    member_of(&mut view, lost).for_each(set_lost);
+    if view.is_led_by(lost) {
+        let successor = view
+            .members
+            .iter()
+            .find(|member| member.votes() && member.is_available());
+        view.leader.member = successor.map(|member| member.id.clone());
+    }
+    view.quorum = projected_quorum::with_only(&view, |_| true);
+    view
+}
+
+pub(crate) fn after_total_loss(view: &ClusterView) -> ClusterView {
+    let mut view = view.clone();
+    view.members.iter_mut().for_each(set_lost);
+    (view.leader.status, view.leader.member) = (LeaderStatus::Unknown, None);
+    view.verdict = Verdict::Unknown;
+    view.issues.clear();
+    view.quorum = projected_quorum::with_only(&view, |_| true);
+    view
+}
+
+fn set_lost(member: &mut MemberView) {
+    member.state = MemberState::Unreachable;
+    member.answering = false;
+    member.participation.counts = false;
 }
 
 fn member_of<'a>(

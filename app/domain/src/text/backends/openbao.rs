@@ -2,16 +2,25 @@
 
 use quorate_deployments::{Target, script};
 use quorate_model::{
-    Action, ClusterView, Deployment, Kind, MachineAction, MachineTask, Member, PeerAddress,
-    RecoveryStep, Role, TaskMember,
+    Action, ClusterView, Deployment, Kind, MachineAction, MachineTask, Member, NextStep,
+    PeerAddress, RecoveryStep, Role, TaskMember,
 };
 
 use super::CommandEndpoint;
 use crate::text::{
-    RecoveryFacts, Reported,
+    Platform, RecoveryFacts, Reported,
     changes::{removed, start_before_adding},
     quoted,
 };
+
+/// The permissions that a replacement and a restore depend on, with their paths.
+const GRANTABLE: [(&str, &str); 5] = [
+    ("read", "sys/storage/raft/snapshot"),
+    ("update", "sys/storage/raft/snapshot"),
+    ("update", "sys/storage/raft/promote"),
+    ("update", "sys/storage/raft/remove-peer"),
+    ("update", "sys/capabilities-self"),
+];
 
 pub(super) struct Openbao {
     pub kind: Kind,
@@ -117,6 +126,39 @@ impl super::BackendTexts for Openbao {
             self.program,
             authority.unwrap_or_default(),
             Reported::address(leader.address)
+        ))
+    }
+
+    /// The rules for one path add up, so the policy keeps all that it has.
+    fn permission_step(
+        &self,
+        leader: Option<CommandEndpoint<'_>>,
+        notes: &[&str],
+    ) -> Option<NextStep> {
+        let mut rules = String::new();
+        for (permission, path) in GRANTABLE {
+            if notes
+                .iter()
+                .any(|note| note.contains(&format!("`{permission}` on {path}")))
+            {
+                rules += &format!("path \"{path}\" {{ capabilities = [\"{permission}\"] }}\n");
+            }
+        }
+        if rules.is_empty() {
+            return None;
+        }
+        let bao = self.program;
+        // Addresses and paths of a pod do not work on the user's machine.
+        let leader =
+            leader.filter(|leader| leader.stateful_set.is_none() && !Platform::current().is_pod());
+        let at = leader
+            .map(|leader| options(leader) + " ")
+            .unwrap_or_default();
+        Some(NextStep::command(
+            "With an administrator's token, extend Quorate's policy. Check again after a minute.",
+            format!(
+                "policy=$({bao} policy read {at}quorate) &&\n{bao} policy write {at}quorate - <<EOF\n$policy\n{rules}EOF"
+            ),
         ))
     }
 

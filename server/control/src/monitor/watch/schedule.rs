@@ -78,7 +78,7 @@ pub(crate) struct PollSchedule {
     pub intervals: PollIntervals,
     result: Option<PollResult>,
     /// When `result` became what it is.
-    changed: Option<Instant>,
+    pub changed: Option<Instant>,
     /// When the last poll with evidence began, and the last complete one.
     evidence: Option<Instant>,
     complete: Option<Instant>,

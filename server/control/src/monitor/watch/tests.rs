@@ -13,6 +13,7 @@ use crate::Database;
 fn monitor(driver: Arc<dyn Driver>) -> ClusterMonitor {
     let registration = Registration {
         config_file: None,
+        cluster_file: None,
         policy: None,
         name: ClusterName::from("listed"),
         kind: Kind::Simulated,

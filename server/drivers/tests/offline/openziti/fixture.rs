@@ -74,6 +74,7 @@ impl Fixture {
 pub fn view_of(observation: Observation) -> ClusterView {
     let registration = Registration {
         config_file: None,
+        cluster_file: None,
         policy: None,
         name: ClusterName::from("ziti"),
         kind: Kind::Openziti,

@@ -5,6 +5,7 @@ mod hostile;
 mod interruptions;
 mod layouts;
 mod members;
+mod readiness;
 mod reboot;
 mod recovery;
 mod terminal;

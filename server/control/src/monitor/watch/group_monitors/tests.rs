@@ -11,6 +11,7 @@ use crate::{PollIntervals, monitor::cluster_client::ClusterClient};
 fn watch(group: &str) -> Arc<ClusterMonitor> {
     let registration = Registration {
         config_file: None,
+        cluster_file: None,
         policy: None,
         name: ClusterName::from("many"),
         kind: Kind::Agent,

@@ -1,0 +1,116 @@
+//! `quorate ctl readiness`: what would work in an emergency.
+
+use std::collections::BTreeSet;
+
+use clap::Args;
+use quorate_api::{
+    ListClustersQuery, PageSize,
+    client::ApiClient,
+    endpoints::{GetReadiness, ListClusters},
+};
+use quorate_model::{ClusterReadiness, NextStep};
+use serde_json::json;
+
+use crate::{
+    error::CtlError,
+    exit::Exit,
+    output::{self, TerminalLine},
+    show::ReadArgs,
+};
+
+#[derive(Debug, Args)]
+pub struct ReadinessArgs {
+    /// Name of the cluster; without it, all clusters
+    cluster: Option<String>,
+    #[command(flatten)]
+    read: ReadArgs,
+}
+
+impl ReadinessArgs {
+    pub async fn execute(self, client: &ApiClient) -> Result<Exit, CtlError> {
+        let names = match &self.cluster {
+            Some(name) => BTreeSet::from([name.clone()]),
+            None => all_names(client).await?,
+        };
+        if names.is_empty() {
+            output::print_error("You see no cluster. `quorate connect` adds one.");
+        }
+        let mut exit = Exit::Done;
+        let mut items = Vec::new();
+        for name in names {
+            let mut response = client.get(&GetReadiness { name: name.clone() }).await?;
+            if response.value.score().missing > 0 {
+                exit = Exit::Failed;
+            }
+            if !self.read.json {
+                if !items.is_empty() {
+                    output::print("");
+                }
+                print_readiness(&name, &response.value, output::print);
+            }
+            if let (None, Some(fields)) = (&self.cluster, response.json.as_object_mut()) {
+                fields.insert("cluster".to_owned(), name.into());
+            }
+            items.push(response.json);
+        }
+        match self.cluster {
+            _ if !self.read.json => {}
+            Some(_) => output::json(&items.first()),
+            None => output::json(&json!({ "items": items })),
+        }
+        Ok(exit)
+    }
+}
+
+async fn all_names(client: &ApiClient) -> Result<BTreeSet<String>, CtlError> {
+    let mut names = BTreeSet::new();
+    let mut query = ListClustersQuery {
+        after: None,
+        limit: PageSize::MAX,
+    };
+    loop {
+        let page = client.get_with(&ListClusters {}, &query).await?.value;
+        let before = names.len();
+        names.extend(page.items.iter().map(|cluster| cluster.name.to_string()));
+        if page.next.is_none() || names.len() == before {
+            return Ok(names);
+        }
+        query.after = page.next;
+    }
+}
+
+/// Prints the lines, and then each step once.
+pub fn print_readiness(cluster: &str, readiness: &ClusterReadiness, print: fn(TerminalLine)) {
+    print(
+        format!(
+            "{cluster}: {} ready. {}",
+            readiness.score(),
+            readiness.sentence
+        )
+        .into(),
+    );
+    let mut steps: Vec<(&NextStep, Vec<&str>)> = Vec::new();
+    for item in &readiness.items {
+        let state = item.state.as_str().replace("not_applicable", "n/a");
+        let title = item.code.title();
+        print(TerminalLine::from("  ").then(output::marked(&format!(
+            "{state:8} {title:17} {}",
+            item.text
+        ))));
+        for step in &item.next_steps {
+            match steps.iter_mut().find(|(known, _)| *known == step) {
+                Some((_, titles)) => titles.push(title),
+                None => steps.push((step, vec![title])),
+            }
+        }
+    }
+    for (step, titles) in steps {
+        print("".into());
+        print(format!("{}: {}", titles.join(", "), step.text).into());
+        if let Some(command) = &step.command {
+            // Indentation would change the meaning of a here-document.
+            print("".into());
+            command.lines().for_each(|line| print(line.into()));
+        }
+    }
+}
