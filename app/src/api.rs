@@ -17,6 +17,7 @@ pub mod member;
 pub mod page;
 pub mod palette;
 pub mod plan;
+pub mod readiness;
 pub mod snapshots;
 
 #[cfg(feature = "ssr")]

@@ -45,8 +45,12 @@ fn pages() -> impl IntoView {
                 StaticVec::from(vec![
                     route(StaticSegment(""), RoutedPage::Fleet),
                     route(one_of("clusters", "name"), RoutedPage::Cluster),
-                    route(of_cluster(), RoutedPage::Groups),
-                    route((of_cluster(), ParamSegment("group")), RoutedPage::Cluster),
+                    route(of_cluster("readiness"), RoutedPage::Readiness),
+                    route(of_cluster("groups"), RoutedPage::Groups),
+                    route(
+                        (of_cluster("groups"), ParamSegment("group")),
+                        RoutedPage::Cluster,
+                    ),
                     route(StaticSegment("issues"), RoutedPage::Issues),
                     route(StaticSegment("snapshots"), RoutedPage::Snapshots),
                     route(StaticSegment("changes"), RoutedPage::Changes),
@@ -70,13 +74,15 @@ fn one_of(
     (StaticSegment(all), ParamSegment(parameter))
 }
 
-fn of_cluster() -> (
+fn of_cluster(
+    part: &'static str,
+) -> (
     StaticSegment<&'static str>,
     ParamSegment,
     StaticSegment<&'static str>,
 ) {
     let (all, parameter) = one_of("clusters", "name");
-    (all, parameter, StaticSegment("groups"))
+    (all, parameter, StaticSegment(part))
 }
 
 fn route<Path>(path: Path, page: RoutedPage) -> AnyNestedRoute

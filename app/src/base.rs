@@ -51,6 +51,12 @@ pub fn cluster_path(name: &str) -> String {
     }
 }
 
+/// The page with the readiness of a cluster.
+#[must_use]
+pub fn readiness_path(cluster: &str) -> String {
+    format!("{}/readiness", cluster_path(cluster))
+}
+
 /// The page for the recovery of a cluster, or of one group: `cluster/group`. `source` is the query
 /// that chooses where the data comes from. Only the server renders this page.
 #[must_use]

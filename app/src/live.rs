@@ -2,7 +2,8 @@
 
 use leptos::prelude::*;
 use quorate_model::{
-    ActivityItem, ClusterSummary, ClusterView, Issue, Plan, PlanStep, Problem, Timestamp,
+    ActivityItem, ClusterName, ClusterSummary, ClusterView, Issue, Plan, PlanStep, Problem,
+    ReadinessScore, Timestamp,
 };
 use serde::{
     Deserialize, Serialize,
@@ -26,6 +27,8 @@ pub struct PageState {
     pub fleet: Vec<ClusterSummary>,
     /// The cluster of a cluster page.
     pub cluster: Option<ClusterView>,
+    /// Of the clusters of this page that have been checked, by name.
+    pub readiness: Vec<(ClusterName, ReadinessScore)>,
     /// The activity list, newest first.
     pub events: Vec<ActivityItem>,
     /// The running and newest changes of the cluster or of all clusters; a single one for a
@@ -82,6 +85,7 @@ impl PageState {
                 "navigation" => self.navigation = Navigation::deserialize(change)?,
                 "fleet" => apply_to_list(&mut self.fleet, change)?,
                 "cluster" => self.cluster = Option::deserialize(change)?,
+                "readiness" => apply_to_list(&mut self.readiness, change)?,
                 "events" => apply_to_list(&mut self.events, change)?,
                 "changes" => apply_to_list(&mut self.changes, change)?,
                 "plans" => apply_to_list(&mut self.plans, change)?,
@@ -96,6 +100,15 @@ impl PageState {
     #[must_use]
     pub fn change<T: DeserializeOwned>(&self, id: &str) -> Option<T> {
         T::deserialize(self.changes.iter().find(|change| change["id"] == id)?).ok()
+    }
+
+    /// `None` until the first check.
+    #[must_use]
+    pub fn readiness_of(&self, cluster: &str) -> Option<ReadinessScore> {
+        let place = self
+            .readiness
+            .binary_search_by(|(name, _)| name.as_str().cmp(cluster));
+        self.readiness.get(place.ok()?).map(|(_, score)| *score)
     }
 
     /// After a client-side navigation, the clusters arrive a moment later.

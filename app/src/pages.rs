@@ -20,6 +20,7 @@ pub mod not_found;
 #[cfg(feature = "ssr")]
 pub mod one_time_link;
 pub mod plan;
+pub mod readiness;
 #[cfg(feature = "ssr")]
 pub mod recovery;
 pub mod sign_in;
@@ -39,6 +40,7 @@ pub enum RoutedPage {
     Groups,
     Issues,
     Snapshots,
+    Readiness,
     Changes,
     Change,
     Plan,
@@ -57,6 +59,7 @@ impl ChooseView for RoutedPage {
             Self::Groups => lazy_pages::overview(Overview::Groups).await,
             Self::Issues => lazy_pages::overview(Overview::Issues).await,
             Self::Snapshots => lazy_pages::overview(Overview::Snapshots).await,
+            Self::Readiness => lazy_pages::overview(Overview::Readiness).await,
             Self::Changes => lazy_pages::record(Record::Changes).await,
             Self::Change => lazy_pages::record(Record::Change).await,
             Self::Plan => lazy_pages::record(Record::Plan).await,

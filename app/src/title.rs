@@ -20,6 +20,9 @@ pub fn name_of_path(path: &str) -> Option<String> {
     let rest = parts.next();
     let title = match (first, rest) {
         ("", None) => words::FLEET.to_owned(),
+        ("clusters", _) if readiness_cluster(path).is_some() => {
+            words::readiness::READINESS.to_owned()
+        }
         ("clusters", Some(rest)) => cluster_name(rest),
         ("issues", None) => words::ISSUES.to_owned(),
         ("snapshots", None) => words::SNAPSHOTS.to_owned(),
@@ -45,12 +48,22 @@ pub fn of_work(path: &str, state: &PageState) -> Option<String> {
     work["title"].as_str().map(str::to_owned)
 }
 
-/// The target of a path below `clusters/`: a cluster (also for the list of its groups), or
+/// The target of a path below `clusters/`: a cluster (also for its groups and its readiness), or
 /// `cluster/group`.
 #[must_use]
 pub fn cluster_name(rest: &str) -> String {
-    let rest = rest.strip_suffix("/groups").unwrap_or(rest);
-    decode(&rest.replacen("/groups/", "/", 1))
+    match rest.split_once('/') {
+        Some((cluster, "groups" | "readiness")) => decode(cluster),
+        _ => decode(&rest.replacen("/groups/", "/", 1)),
+    }
+}
+
+/// The cluster, if `path` is that of its readiness page.
+#[must_use]
+pub fn readiness_cluster(path: &str) -> Option<String> {
+    let rest = path.trim_matches('/').strip_prefix("clusters/")?;
+    let (cluster, page) = rest.split_once('/')?;
+    (page == "readiness").then(|| decode(cluster))
 }
 
 /// Reverses [`crate::base::segment`]; invalid text stays unchanged.
@@ -70,6 +83,12 @@ mod tests {
         assert_eq!(of_path("/clusters/a%20b"), "a b · Quorate");
         assert_eq!(of_path("/clusters/a/groups"), "a · Quorate");
         assert_eq!(of_path("/clusters/a/groups/g%2F7"), "a/g/7 · Quorate");
+        assert_eq!(of_path("/clusters/a/readiness"), "Readiness · Quorate");
+        assert_eq!(of_path("/clusters/readiness"), "readiness · Quorate");
+        assert_eq!(
+            of_path("/clusters/a/groups/readiness"),
+            "a/readiness · Quorate"
+        );
         assert_eq!(of_path("/audit/17"), "Audit entry 17 · Quorate");
         assert_eq!(of_path("/nowhere"), "Quorate");
     }

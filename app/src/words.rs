@@ -35,6 +35,7 @@ pub mod notifications;
 pub mod one_time_link;
 pub mod palette;
 pub mod plans;
+pub mod readiness;
 #[cfg(feature = "ssr")]
 pub mod recovery;
 pub mod ring;

@@ -72,7 +72,7 @@ for (const [naming, stem] of Object.entries(NAMINGS)) {
     await test.step("healthy", async () => {
       await openHealthy(failing.path);
       await expect(cluster.row(failing.member(4))).toContainText(/in sync/i, LONG);
-      await check("healthy", { fleet: "/" });
+      await check("healthy", { fleet: "/", readiness: `${failing.path}/readiness` });
     });
 
     await test.step("maintenance", async () => {

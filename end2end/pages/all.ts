@@ -3,6 +3,7 @@ export const PAGES: [path: string, heading: RegExp][] = [
   ["/", /Fleet/],
   ["/clusters/demo", /demo/],
   ["/clusters/demo?member=node-2", /demo/],
+  ["/clusters/demo/readiness", /Readiness of demo/],
   ["/issues", /Issues/],
   ["/changes", /Changes/],
   ["/snapshots", /Snapshots/],

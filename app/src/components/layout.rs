@@ -134,7 +134,13 @@ fn parents(path: &str, cluster: Option<String>) -> Vec<(String, String)> {
     let link = |to: &str, name: &str| (to.to_owned(), name.to_owned());
     let (section, _) = path.trim_matches('/').split_once('/').unwrap_or_default();
     match (section, cluster) {
-        ("clusters", _) => vec![link("/", words::FLEET)],
+        ("clusters", _) => {
+            let cluster =
+                title::readiness_cluster(path).map(|name| (format!("/clusters/{name}"), name));
+            std::iter::once(link("/", words::FLEET))
+                .chain(cluster)
+                .collect()
+        }
         ("plans", Some(name)) => vec![link("/", words::FLEET), (format!("/clusters/{name}"), name)],
         ("changes" | "plans", _) => vec![link("/changes", words::CHANGES)],
         ("audit", _) => vec![link("/audit", words::AUDIT)],

@@ -3,8 +3,8 @@
 use quorate_control::{Control, ControlError, Operator};
 use quorate_domain::activity;
 use quorate_model::{
-    Change, ClusterSummary, ClusterView, IssueCode, LeaderStatus, Maintenance, MaintenanceState,
-    PlanState, Severity,
+    Change, ClusterName, ClusterSummary, ClusterView, IssueCode, LeaderStatus, Maintenance,
+    MaintenanceState, PlanState, Severity,
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -51,11 +51,16 @@ pub async fn page_state(
     topic: &Topic,
 ) -> Result<PageState, ControlError> {
     let mut state = PageState::default();
+    let readiness = |cluster: &ClusterName| {
+        let score = control.readiness.score(operator, cluster.as_str())?;
+        Some((cluster.clone(), score))
+    };
     match topic {
         Topic::Rail => state.navigation = navigation(control, operator).await,
         Topic::Fleet => {
             let rows = control.monitor.rows(operator);
             state.fleet = rows.iter().map(|row| list_row(row)).collect();
+            state.readiness = rows.iter().filter_map(|row| readiness(&row.name)).collect();
             state.events = activity::digest(&control.monitor.events(operator, None, 12).await?);
         }
         Topic::Issues => {
@@ -68,6 +73,7 @@ pub async fn page_state(
             let maintenance = maintenance_of(control, operator, &view);
             remove_repetitions(&mut view, &maintenance);
             state.maintenance = json(&maintenance);
+            state.readiness.extend(readiness(&view.name));
             state.cluster = Some(view);
             // The changes of all groups are in one list, so read more to find enough of this group.
             let limit = if group.is_none() { 5 } else { 100 };

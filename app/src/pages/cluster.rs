@@ -18,7 +18,7 @@ use crate::{
 pub mod action_button;
 pub mod graph_layout;
 pub mod groups_summary;
-mod head;
+pub mod head;
 pub mod history;
 pub mod live_cluster;
 pub mod maintenance;

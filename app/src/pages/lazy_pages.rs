@@ -6,7 +6,8 @@ use leptos::prelude::*;
 use super::{
     access::AccessPage, activity::ActivityPage, audit::AuditPage, audit_entry::AuditEntryPage,
     change::ChangePage, changes::ChangesPage, fleet::FleetPage, groups::GroupsPage,
-    issues::IssuesPage, plan::PlanPage, sign_in::SignInPage, snapshots::SnapshotsPage,
+    issues::IssuesPage, plan::PlanPage, readiness::ReadinessPage, sign_in::SignInPage,
+    snapshots::SnapshotsPage,
 };
 use crate::{
     components::states::OutOfDate,
@@ -20,6 +21,7 @@ pub enum Overview {
     Groups,
     Issues,
     Snapshots,
+    Readiness,
 }
 
 /// Pages that show past activity.
@@ -40,6 +42,7 @@ part! {
             Overview::Groups => view! { <GroupsPage/> }.into_any(),
             Overview::Issues => view! { <IssuesPage/> }.into_any(),
             Overview::Snapshots => view! { <SnapshotsPage/> }.into_any(),
+            Overview::Readiness => view! { <ReadinessPage/> }.into_any(),
         }
     }
 }
@@ -84,6 +87,7 @@ pub async fn load(path: &str, query: &str) -> Result<(), PartNotLoaded> {
         "" | "issues" | "snapshots" => preload_overview().await?,
         "changes" | "plans" | "activity" | "audit" => preload_record().await?,
         "access" => preload_access().await?,
+        "clusters" if crate::title::readiness_cluster(path).is_some() => preload_overview().await?,
         "clusters" if path.trim_end_matches('/').ends_with("/groups") => {
             preload_overview().await?;
         }

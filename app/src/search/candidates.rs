@@ -7,7 +7,7 @@ use quorate_model::{
 };
 
 use crate::{
-    base::{cluster_path, path, recovery_path, with_query},
+    base::{cluster_path, path, readiness_path, recovery_path, with_query},
     components::DialogSubject,
     pages::cluster::{action_button::action, menu::goals},
     palette_entry::{PaletteDestination, PaletteEntry},
@@ -161,6 +161,14 @@ impl SearchedCluster<'_> {
         all.push(self.maintenance(None));
         all.extend(goals(view).into_iter().map(|goal| self.plan(goal, None)));
         all.push(self.recovery());
+        let (label, keywords) = words::readiness(name);
+        let page = PaletteDestination::Page(readiness_path(name));
+        all.push(SearchCandidate::new(
+            Category::ClusterAction,
+            &label,
+            keywords,
+            page,
+        ));
         all
     }
 

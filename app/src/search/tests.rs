@@ -35,6 +35,7 @@ fn best_match_comes_first() {
         ("bao-eu2-a.example:8200", "bao-eu2-a"),
         ("snap", "Snapshots"),
         ("activity", "Activity"),
+        ("ready", "Check the readiness of vault-eu"),
         ("promote bao-us1-a", "Promote bao-us1-a"),
         ("eu1-b maint", "Start maintenance of bao-eu1-b"),
         ("take a snapshot of vault", "Take a snapshot of vault-eu"),

@@ -22,6 +22,14 @@ pub const SESSIONS: (&str, &str) = (super::access::SESSIONS, "access devices");
 pub const SHORTCUTS: (&str, &str) = ("Show keyboard shortcuts", "help keys");
 
 #[must_use]
+pub fn readiness(cluster: &str) -> (String, &'static str) {
+    (
+        format!("Check the readiness of {cluster}"),
+        "ready runbook installation",
+    )
+}
+
+#[must_use]
 pub const fn theme(theme: Theme) -> (&'static str, &'static str) {
     let label = match theme {
         Theme::System => "Use the system theme",

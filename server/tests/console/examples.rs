@@ -263,6 +263,7 @@ pub async fn of(
         ("POST", "/api/ui/group-rows") => Some(json!({ "query": {
             "cluster": CLUSTER, "class": null, "q": null, "after": null,
         } })),
+        ("POST", "/api/ui/readiness") => Some(json!({ "cluster": CLUSTER })),
         ("POST", "/api/ui/search") => Some(json!({ "text": "snapshot", "cluster": null })),
         ("POST", "/api/ui/change") => Some(json!({ "id": existing.change })),
         ("POST", "/api/ui/member") => Some(json!({ "place": "sim", "id": "n1" })),

@@ -13,13 +13,14 @@ use crate::{
     components::{
         DialogSubject,
         figure_row::{Figure, figure_row},
+        links::readiness_link,
         ring::{RingSize, ring, ring_members},
         tags::Tone,
     },
     live::use_live,
     reactive::{memo, reactive_view},
     session::use_session,
-    words::{cluster as words, figures, groups, maintenance::MAINTENANCE},
+    words::{cluster as words, figures, groups, maintenance::MAINTENANCE, readiness::READINESS},
 };
 
 /// The changes that have a button, in the order of the buttons.
@@ -27,10 +28,8 @@ const VERBS: [Verb; 2] = [Verb::Snapshot, Verb::AddLearner];
 
 #[component]
 pub fn Head(cluster: LiveCluster) -> impl IntoView {
-    let drawn = memo(move || cluster.read(|view| (ring_members(view), view.quorum.clone())));
     let tone = memo(move || cluster.with_view(Tone::of_view).unwrap_or(Tone::Plain));
-    // Each group has its own ring.
-    let many = memo(move || cluster.read(|view| view.groups.is_some()));
+    let name = memo(move || cluster.read(|view| view.name.to_string()));
     let title = memo(move || cluster.read(ClusterView::place));
     // For a single group: links back to its program and to the list of groups.
     let program =
@@ -71,11 +70,7 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
     );
     view! {
         <header class="head cluster-head">
-            {reactive_view(move || (!many.get()).then(|| view! {
-                <div class="cluster-ring">
-                    {reactive_view(move || drawn.with(|(members, quorum)| ring(members, quorum, tone.get(), RingSize::Large)))}
-                </div>
-            }))}
+            {cluster_ring(cluster)}
             <div class="head-words">
                 {reactive_view(move || program.get().map(|name| {
                     let path = cluster_path(&name);
@@ -95,6 +90,7 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
                 </p>
                 <p class="head-facts">
                     {move || facts.get()}
+                    " · " {READINESS} ": " {reactive_view(move || readiness_link(&name.get()))}
                     {move || clock.get().map(|clock| format!(" · {clock}")).unwrap_or_default()}
                 </p>
             </div>
@@ -107,6 +103,21 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
         </header>
     }
     .into_any()
+}
+
+#[must_use]
+pub fn cluster_ring(cluster: LiveCluster) -> AnyView {
+    let drawn = memo(move || cluster.read(|view| (ring_members(view), view.quorum.clone())));
+    let tone = memo(move || cluster.with_view(Tone::of_view).unwrap_or(Tone::Plain));
+    // Each group has its own ring.
+    let has_ring = memo(move || cluster.read(|view| view.groups.is_none()));
+    let drawing =
+        move || drawn.with(|(members, quorum)| ring(members, quorum, tone.get(), RingSize::Large));
+    reactive_view(move || {
+        has_ring
+            .get()
+            .then(|| view! { <div class="cluster-ring">{reactive_view(drawing)}</div> })
+    })
 }
 
 #[component]

@@ -8,11 +8,12 @@ use super::table::{drawn, leader};
 use crate::{
     base::cluster_path,
     components::{
+        links::readiness_link,
         ring::RingSize,
         table::{Column, table},
         tags::{RoleTag, StateTag, Tone},
     },
-    words::{cluster as common, fleet as words},
+    words::{cluster as common, fleet as words, readiness::READINESS},
 };
 
 #[must_use]
@@ -34,7 +35,10 @@ pub fn cluster_card(cluster: &ClusterSummary) -> AnyView {
                 <div class="head-words">
                     <h2 class="card-title"><a href=href.clone()>{name}</a></h2>
                     <p><strong class=verdict>{first}</strong> " " {rest}</p>
-                    <p class="head-facts">{cluster.title.clone()} " · " {words::LEADER} ": " {leader(cluster)}</p>
+                    <p class="head-facts">
+                        {cluster.title.clone()} " · " {words::LEADER} ": " {leader(cluster)}
+                        " · " {READINESS} ": " {readiness_link(cluster.name.as_str())}
+                    </p>
                 </div>
                 <a class="button" href=href>{words::OPEN}</a>
             </div>

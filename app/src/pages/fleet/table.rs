@@ -11,6 +11,7 @@ use super::query::FleetQuery;
 use crate::{
     base::{cluster_path, path},
     components::{
+        links::readiness_link,
         ring::{RingSize, groups_ring, ring},
         spark::spark,
         tags::Tone,
@@ -18,7 +19,7 @@ use crate::{
     },
     live::use_live,
     reactive::{keyed_list, memo, reactive_view},
-    words::{cluster::first_sentence, figures, fleet as words},
+    words::{cluster::first_sentence, figures, fleet as words, readiness},
 };
 
 /// The number of rows at first: more than a screen shows.
@@ -48,6 +49,7 @@ pub fn table(shown: Memo<Vec<String>>, query: Memo<FleetQuery>) -> AnyView {
                         <th scope="col">{words::LEADER}</th>
                         <th scope="col">{words::TOLERATES}</th>
                         <th scope="col">{words::ISSUE}</th>
+                        <th scope="col">{readiness::READY}</th>
                         <th scope="col" class="num">{words::LAG}</th>
                         <th scope="col" class="num">{words::LAG_15_MIN}</th>
                     </tr>
@@ -139,6 +141,7 @@ pub fn rows_on_screen() -> String {
 pub fn ClusterRow(name: String) -> impl IntoView {
     let state = use_live().state;
     let href = cluster_path(&name);
+    let score = readiness_link(&name);
     let wanted = name.clone();
     let id = name.clone();
     let cluster = memo(move || {
@@ -165,6 +168,7 @@ pub fn ClusterRow(name: String) -> impl IntoView {
             <td class="fleet-leader"><span class="fleet-label">{words::LEADER} " "</span>{of(|cluster| unbroken(&leader(cluster)))}</td>
             <td class="fleet-tolerance">{of(tolerance)}</td>
             <td class="fleet-issue">{of(issue)}</td>
+            <td class="fleet-ready"><span class="fleet-label">{readiness::READINESS} " "</span>{score}</td>
             <td class="num fleet-lag"><span class="fleet-label">{words::LAG} " "</span>{of(|cluster| lag(cluster).into_any())}</td>
             <td class="num fleet-spark">{of(|cluster| spark(&cluster.lag_history, line(cluster), Some(words::lag_label(&cluster.lag_history))))}</td>
         </tr>
