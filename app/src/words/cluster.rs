@@ -82,8 +82,13 @@ pub fn warns_above(limit: u64) -> String {
 /// "eu-1 is critical"
 #[must_use]
 pub fn critical(zones: &[String]) -> String {
+    /// What fits into one line of a figure.
+    const LONGEST: usize = 24;
     let verb = if zones.len() == 1 { "is" } else { "are each" };
-    format!("{} {verb} critical", zones.join(", "))
+    match zones.join(", ") {
+        names if names.len() <= LONGEST => format!("{names} {verb} critical"),
+        _ => format!("{} {verb} critical", zones.len()),
+    }
 }
 
 /// "3 of 5"

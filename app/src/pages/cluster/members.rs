@@ -20,6 +20,9 @@ use crate::{
     words::{cluster as words, figures, maintenance::MAINTENANCE},
 };
 
+/// The characters of a name and a zone that fit into a row with all columns.
+const ROOM_FOR_NAMES: usize = 20;
+
 #[component]
 pub fn Members(cluster: LiveCluster, chosen: Memo<Option<String>>) -> impl IntoView {
     let ids = memo(move || cluster.read(sorted_member_ids));
@@ -29,11 +32,13 @@ pub fn Members(cluster: LiveCluster, chosen: Memo<Option<String>>) -> impl IntoV
     let zoned = known(|m| m.zone.is_some());
     let versioned = known(|m| m.version.is_some());
     let measured = known(|m| m.requests_per_second.is_some());
+    let long = known(|m| m.name.len() + m.zone.as_ref().map_or(0, String::len) > ROOM_FOR_NAMES);
     let none = memo(move || ids.with(Vec::is_empty));
     view! {
         <section class="panel members-panel" aria-label=words::MEMBERS>
             <table
                 class="members"
+                class:members-long=move || long.get()
                 class:members-unzoned=move || !zoned.get()
                 class:members-unversioned=move || !versioned.get()
                 class:members-unmeasured=move || !measured.get()

@@ -54,6 +54,17 @@ fn graph(view: ClusterView, drawing: Drawing) -> String {
 }
 
 #[test]
+fn cards_show_where_long_names_differ() {
+    for (names, shown) in [
+        (["bao-eu1-a", "bao-eu1-b"], "bao-eu1-a"),
+        (["db1.prod.example", "db2.prod.example"], "db1.prod.example"),
+        (["payments-prod-eu-1", "payments-prod-eu-2"], "…-eu-1"),
+    ] {
+        assert_eq!(topology::distinct_part(names[0], names.into_iter()), shown);
+    }
+}
+
+#[test]
 fn head_shows_status_and_update_time() {
     let html = part(sample::view(), AccessRole::Admin, |cluster| {
         view! { <head::Head cluster/> }.into_any()

@@ -269,7 +269,10 @@ impl CardContent {
             && member.lag.is_some()
             && member.maintenance.is_none();
         Self {
-            name: member.name.clone(),
+            name: distinct_part(
+                &member.name,
+                view.members.iter().map(|other| other.name.as_str()),
+            ),
             role: member.role,
             leads: view.is_led_by(&member.id),
             state: member.state,
@@ -295,6 +298,31 @@ impl CardContent {
     }
 }
 
+/// A card cuts off the end of a long name. So it leaves out the first words, if they would make two cards look the same.
+pub(super) fn distinct_part<'a>(name: &str, all: impl Iterator<Item = &'a str>) -> String {
+    const VISIBLE: usize = 10;
+    let shared = |other: &str| {
+        name.chars()
+            .zip(other.chars())
+            .take_while(|(own, other)| own == other)
+            .count()
+    };
+    let similar = all
+        .filter(|other| *other != name)
+        .map(shared)
+        .filter(|count| *count >= VISIBLE);
+    let Some(shared) = similar.min() else {
+        return name.to_owned();
+    };
+    // A few shared characters stay, from the start of a word if there is one.
+    let from = shared - VISIBLE / 2;
+    let is_separator = |letter: char| !letter.is_alphanumeric();
+    let word = name.chars().take(shared).skip(from).position(is_separator);
+    std::iter::once('…')
+        .chain(name.chars().skip(from + word.unwrap_or(0)))
+        .collect()
+}
+
 /// One member: name, role, state in words, and its zone or its lag as a line. Links to the member's details.
 fn card(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> AnyView {
     let href = member_panel::address(id.as_str());
@@ -315,6 +343,7 @@ fn card(cluster: LiveCluster, id: MemberId, chosen: Memo<Option<String>>) -> Any
     view! {
         <a
             class=move || content.with(|content| content.as_ref().map(CardContent::class).unwrap_or_default())
+            title=move || member.read(|_, member| member.name.clone())
             href=href
             data-noscroll="true"
             aria-current=move || member.is_current(chosen)

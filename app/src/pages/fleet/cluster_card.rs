@@ -12,6 +12,7 @@ use crate::{
         ring::RingSize,
         table::{Column, table},
         tags::{RoleTag, StateTag, Tone},
+        unbroken::unbroken,
     },
     words::{cluster as common, fleet as words, readiness::READINESS},
 };
@@ -64,7 +65,7 @@ fn members(cluster: &ClusterSummary) -> AnyView {
         let zone = member.zone.clone();
         let zone = zone.map(|zone| view! { <span class="under">{zone}</span> });
         [
-            view! { {member.name.clone()} {zone} }.into_any(),
+            view! { <span class="wraps">{unbroken(&member.name)}</span> {zone} }.into_any(),
             view! { <RoleTag role=member.role leads/> }.into_any(),
             view! { <StateTag state=member.state in_maintenance=member.in_maintenance/> }
                 .into_any(),
