@@ -104,7 +104,7 @@ for (const [naming, stem] of Object.entries(NAMINGS)) {
       await open(failing.path);
       const plan = await page.getByRole("link", { name: "Review plan" }).getAttribute("href");
       const member = await cluster.row(failing.member(3)).getByRole("rowheader").getByRole("link").first().getAttribute("href");
-      await check("dead-voter", { plan: plan!, member: `${failing.path}${member}` });
+      await check("dead-voter", { plan: plan!, member: `${failing.path}${member}`, host: `/hosts/${failing.host(3)}` });
     });
 
     await test.step("no quorum", async () => {
@@ -112,7 +112,7 @@ for (const [naming, stem] of Object.entries(NAMINGS)) {
       await open(failing.path);
       await expect(cluster.summary).toContainText("No quorum", LONG);
       await expect(cluster.row(failing.member(1))).toContainText("Running, no leader", LONG);
-      await check("no-quorum", { fleet: "/", issues: "/issues", changes: "/changes" });
+      await check("no-quorum", { fleet: "/", hosts: "/hosts", issues: "/issues", changes: "/changes" });
     });
 
     await test.step("a small fleet has cards", async () => {

@@ -39,8 +39,14 @@ keep = { last = 4, daily = 7, weekly = 4, monthly = 12 }
 const keys = (tags: string[], prefix: string, service: string) => `
 tags = ${JSON.stringify(tags)}
 zones = { ${prefix}1 = "eu1", ${prefix}2 = "eu2", ${prefix}3 = "eu3", ${prefix}4 = "eu3" }
-hosts = { stop = "systemctl stop ${service}", start = "systemctl start ${service}" }
+hosts = { stop = "systemctl stop ${service}", start = "systemctl start ${service}", data_dir = "/var/lib/${service}" }
 `;
+
+const address = (network: number) => (number: number) => `127.0.${network}.${number}`;
+
+/** Names for the addresses of a network on loopback. */
+const hosts = (prefix: string, network: number) =>
+  [1, 2, 3, 4].map((number) => `[[hosts]]\nname = "${prefix}-${number}"\naliases = ["${address(network)(number)}"]\n`).join("");
 
 export interface Fleet {
   server: ConsoleServer;
@@ -53,15 +59,17 @@ export interface Fleet {
  */
 export async function startFleet(folder: string): Promise<Fleet> {
   const bao = await OpenBao.start(folderOf(folder, "vault-eu"));
-  const prod = await Etcd.start(folderOf(folder, "k8s-prod"), [], "etcd-");
-  const stage = await Etcd.start(folderOf(folder, "k8s-stage"), [], "stage-");
-  const payments = await Etcd.start(folderOf(folder, "payments"), [], "pay-");
+  const prod = await Etcd.start(folderOf(folder, "k8s-prod"), [], "etcd-", address(1));
+  const stage = await Etcd.start(folderOf(folder, "k8s-stage"), [], "stage-", address(2));
+  const payments = await Etcd.start(folderOf(folder, "payments"), [], "pay-", address(2));
   await prod.addLearner();
   const tables = [
     bao.table("vault-eu") + keys(["prod", "eu"], "n", "openbao") + POLICY,
     prod.table("k8s-prod") + keys(["prod", "eu"], "etcd-", "etcd") + POLICY,
     stage.table("k8s-stage") + keys(["stage"], "stage-", "etcd"),
     payments.table("payments") + keys(["prod", "pci"], "pay-", "etcd"),
+    hosts("control", 1),
+    hosts("db", 2),
     APPROVALS,
     schedule(folderOf(folder, "backups")),
   ];

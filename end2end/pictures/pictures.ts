@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import type { Page } from "@playwright/test";
 import { expect, test as base, type SignIn } from "../console/fixtures.ts";
 import { run } from "../console/quorate.ts";
+import { showWholePage } from "../console/screens.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 import { PlanPage } from "../pages/plan.ts";
 import { startFleet } from "./fleet.ts";
@@ -16,7 +17,10 @@ const FOLDER = fileURLToPath(new URL("../../docs/pictures/", import.meta.url));
 
 const PICTURES: { name: string; title: string; path: string; prepare?: (page: Page) => Promise<void> }[] = [
   { name: "fleet", title: "All clusters, the most at risk first", path: "/" },
-  { name: "cluster", title: "A cluster that has lost a voter", path: "/clusters/k8s-prod" },
+  { name: "cluster", title: "A cluster that has lost a voter", path: "/clusters/k8s-prod", prepare: waitForProposal },
+  { name: "readiness", title: "What would work in an emergency", path: "/clusters/vault-eu/readiness" },
+  { name: "hosts", title: "Which host may stop now", path: "/hosts" },
+  { name: "member", title: "A member with its charts", path: "/clusters/k8s-prod", prepare: openMember },
   { name: "dialog", title: "A change before it is made", path: "/clusters/vault-eu", prepare: openDialog },
   { name: "maintenance", title: "May this member stop now?", path: "/clusters/k8s-prod", prepare: openMaintenance },
   { name: "plan", title: "A plan that waits for a person", path: "/clusters/k8s-stage", prepare: startRestart },
@@ -52,10 +56,15 @@ const test = base.extend<{}, { fleet: SignIn & { config: string } }>({
   ],
 });
 
-/** Makes the window as high as the page. A screenshot of the full page would cut off the navigation. */
-async function showWholePage(page: Page, { width, height }: { width: number; height: number }) {
-  const needed = await page.evaluate(() => document.documentElement.scrollHeight);
-  await page.setViewportSize({ width, height: Math.max(height, needed) });
+/** The picture of the README. */
+async function waitForProposal(page: Page) {
+  await expect(page.getByRole("link", { name: "Review plan" })).toBeVisible();
+  await expect(page.getByTitle("Readiness of k8s-prod")).toHaveText(/\d of \d/, { timeout: 30_000 });
+}
+
+async function openMember(page: Page) {
+  await new ClusterPage(page).row("etcd-2").getByRole("link", { name: "etcd-2", exact: true }).click();
+  await expect(page.getByRole("dialog", { name: "etcd-2" }).getByRole("img").first()).toBeVisible();
 }
 
 /** The fleet has run only for a minute or so. The rest of the day would be "Not watched". */
@@ -93,7 +102,8 @@ for (const { name, path, prepare } of PICTURES) {
     await prepare?.(page);
     for (const { suffix, viewport } of SIZES) {
       await page.setViewportSize(viewport);
-      if (suffix === "" && prepare === undefined) await showWholePage(page, viewport);
+      // The list of events is several screens long.
+      if (suffix === "" && name !== "activity") await showWholePage(page, viewport);
       for (const colorScheme of ["light", "dark"] as const) {
         await page.emulateMedia({ colorScheme });
         const file = `${name}${suffix}${colorScheme === "dark" ? "-dark" : ""}.png`;
