@@ -1,7 +1,7 @@
 //! The snapshots of all clusters, and their schedules.
 
 use leptos::prelude::*;
-use quorate_model::{ClusterName, ScheduleStatus, Timestamp};
+use quorate_model::{ClusterName, NextStep, ScheduleStatus, Timestamp};
 #[cfg(feature = "ssr")]
 use quorate_model::{ClusterSummary, IssueCode, RestoreLevel, RestoreTest};
 use serde::{Deserialize, Serialize};
@@ -74,6 +74,8 @@ pub struct SnapshotOverview {
     /// The cursor of the next, older page.
     pub next: Option<String>,
     pub schedules: Vec<ScheduleStatus>,
+    /// A cluster that needs a schedule, and how to add it.
+    pub unscheduled: Option<(ClusterName, NextStep)>,
     /// For each earlier history, a sentence and the command that releases its snapshots.
     pub held: Vec<(String, String)>,
     /// Of the clusters that have a test or can have one.
@@ -120,6 +122,7 @@ pub async fn list(
         page: rows(page.items),
         next: page.next,
         held: held.collect(),
+        unscheduled: snapshots.first_unscheduled(&operator, cluster),
         schedules: control.schedules.list(&operator).await?,
     })
 }

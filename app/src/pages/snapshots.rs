@@ -168,8 +168,7 @@ fn sentence(clusters: &[ListedCluster], overview: &SnapshotOverview) -> (String,
 /// `only` is the cluster to which the older snapshots and the restore test are limited.
 fn lists(clusters: &[ListedCluster], overview: &SnapshotOverview, only: Option<String>) -> AnyView {
     let snapshots = &overview.snapshots;
-    let first = snapshots
-        .is_empty()
+    let first = (snapshots.is_empty() && overview.unscheduled.is_none())
         .then(|| with_command(words::FIRST, words::COMMAND));
     let held = overview
         .held
@@ -195,9 +194,21 @@ fn lists(clusters: &[ListedCluster], overview: &SnapshotOverview, only: Option<S
     panels.extend(test);
     let panels =
         (!panels.is_empty()).then(|| view! { <div class="panels">{panels}</div> }.into_any());
+    let add = overview
+        .unscheduled
+        .as_ref()
+        .map(|(cluster, step)| schedules::add(cluster, step));
+    // The first schedule is the likely job, unless there is a snapshot to restore.
+    let (add_first, add_later) = if snapshots.is_empty() {
+        (add, None)
+    } else {
+        (None, add)
+    };
     view! {
+        {add_first}
         <Panel id="newest" title=words::NEWEST>{newest} {first} {held} {missing}</Panel>
         {panels}
+        {add_later}
         {older}
         {more}
     }

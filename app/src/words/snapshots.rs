@@ -98,6 +98,7 @@ pub const PASSED: &str = "Passed";
 pub const WITHOUT_KEYS: &str = "Passed without keys";
 pub const TEST_FAILED: &str = "Test failed";
 pub const TEST_OVERDUE: &str = "Test overdue";
+pub const ADD_SCHEDULE: &str = "Add a schedule";
 pub const RECOVER: &str = "Recover a cluster";
 pub const RECOVER_THIS: &str = "Recover this cluster";
 pub const RESTORE: &str = "Restore";

@@ -34,6 +34,7 @@ pub(crate) mod schedules;
 mod settings;
 mod status;
 pub(crate) mod store;
+mod unscheduled;
 
 use inventory::Reading;
 pub use local::SnapshotLimits;

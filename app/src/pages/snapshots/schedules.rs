@@ -1,12 +1,12 @@
 //! One panel for each snapshot schedule, with buttons that work without scripts.
 
 use leptos::prelude::*;
-use quorate_model::{Permission, ScheduleStatus, Verb};
+use quorate_model::{ClusterName, NextStep, Permission, ScheduleStatus, Verb};
 
 use super::{ListedCluster, TagLabel, fact_list, tag};
 use crate::{
     base::{path, segment},
-    components::{panel::Panel, tags::Tone},
+    components::{change_dialog::command::Command, panel::Panel, tags::Tone, unbroken::prose},
     session::use_session,
     words::snapshots as words,
 };
@@ -14,6 +14,22 @@ use crate::{
 pub(super) fn panels(clusters: &[ListedCluster], schedules: &[ScheduleStatus]) -> Vec<AnyView> {
     let panels = schedules.iter().map(|schedule| panel(clusters, schedule));
     panels.collect()
+}
+
+/// Schedules are part of the configuration, so the page has the text to paste.
+pub(super) fn add(cluster: &ClusterName, step: &NextStep) -> AnyView {
+    let title = format!("{} for {cluster}", words::ADD_SCHEDULE);
+    let text = prose(&step.text);
+    let command = step
+        .command
+        .clone()
+        .map(|command| view! { <Command command label=words::ADD_SCHEDULE/> }.into_any());
+    view! {
+        <Panel id="add-schedule" title>
+            <div class="panel-body add-schedule"><p>{text}</p> {command}</div>
+        </Panel>
+    }
+    .into_any()
 }
 
 fn panel(clusters: &[ListedCluster], schedule: &ScheduleStatus) -> AnyView {

@@ -66,6 +66,7 @@ const READ_ONLY: &[&str] = &[
     "snapshots.newest_of_each_cluster",
     "snapshots.get",
     "snapshots.held",
+    "snapshots.first_unscheduled",
     "snapshots.restore_tests",
     "snapshots.newest_restore_tests",
     "snapshots.take_inventory_for_tests",

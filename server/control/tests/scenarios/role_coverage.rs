@@ -150,6 +150,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "snapshots.newest_of_each_cluster",
             "snapshots.get",
             "snapshots.held",
+            "snapshots.first_unscheduled",
             "snapshots.restore_tests",
             "snapshots.newest_restore_tests",
             "schedules.list",

@@ -1,11 +1,12 @@
 //! The newest snapshot, and its restore.
 
 use quorate_model::{
-    Action, ClusterView, DAY_MS, Goal, IssueCode, Plan, ReasonCode, RecoveryMethod,
-    RecoveryOperation, RecoveryProcedure, RestorableSnapshot, RestoreFailure, SnapshotOrigin, Verb,
+    Action, ClusterView, DAY_MS, Goal, IssueCode, NextStep, Plan, ReasonCode, RecoveryMethod,
+    RecoveryOperation, RecoveryProcedure, Registration, RestorableSnapshot, RestoreFailure,
+    SnapshotOrigin, Verb,
 };
 
-use super::{Gap, Judged, ReadinessFacts, missing, unknown};
+use super::{Gap, Judged, ReadinessFacts, SnapshotFacts, missing, unknown};
 use crate::{
     rules::{
         planning::{
@@ -21,6 +22,18 @@ use crate::{
 const OLD_AFTER_MS: u64 = 2 * DAY_MS;
 
 const RESTORING: [Verb; 2] = [Verb::Recover, Verb::Snapshot];
+
+impl SnapshotFacts {
+    /// What to do for a cluster without a schedule.
+    #[must_use]
+    pub fn schedule_step(&self, registration: &Registration) -> NextStep {
+        if self.needs_storage && self.storage.is_none() {
+            words::add_storage(registration)
+        } else {
+            words::add_schedule(registration, self.storage.as_deref())
+        }
+    }
+}
 
 impl<'a> ReadinessFacts<'a> {
     pub(super) fn snapshot(&self) -> Judged {
@@ -108,10 +121,7 @@ impl<'a> ReadinessFacts<'a> {
             Err(Gap::Missing(why, step)) => return Gap::Missing(format!("{text} {why}"), step),
             Err(gap @ Gap::NotApplicable(_)) => return gap,
             _ if facts.has_schedule => words::take_snapshot(view),
-            _ if facts.needs_storage && facts.storage.is_none() => {
-                words::add_storage(self.registration())
-            }
-            _ => words::add_schedule(self.registration(), facts.storage.as_deref()),
+            _ => facts.schedule_step(self.registration()),
         };
         missing(text, step)
     }
