@@ -191,6 +191,8 @@ pub fn view() -> ClusterView {
                     .to_owned(),
                 hint: Some("If bao-eu2-b does not come back, remove it.".to_owned()),
                 restriction: None,
+                host: None,
+                has_leader_contact: false,
                 next_steps: vec![NextStep::change(
                     "If bao-eu2-b does not come back, remove it.",
                     Action::Remove {
@@ -207,6 +209,8 @@ pub fn view() -> ClusterView {
                 text: "bao-eu2-a is catching up. Lag: 1,870 entries.".to_owned(),
                 hint: Some("Check whether its disk or network is slow.".to_owned()),
                 restriction: None,
+                host: None,
+                has_leader_contact: false,
                 next_steps: vec![NextStep::manual(
                     "Check whether its disk or network is slow.",
                 )],

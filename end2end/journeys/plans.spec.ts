@@ -35,7 +35,7 @@ test.describe("plans on etcd", () => {
 
     await replaceFromBanner(cluster);
     const plan = await PlanPage.start(page, "Journey: its disk is broken", etcd.spare.peer);
-    await expect(page.getByRole("heading", { level: 1 })).toHaveText("Replace n2");
+    await expect(page.getByRole("heading", { level: 1 })).toHaveText(/^Replace n2 in \S+$/);
     await expect(page.locator(".top-here")).toContainText("Replace n2");
     const tasks = await plan.follow(async () => etcd.startNewMember(await plan.command.innerText()));
 

@@ -13,7 +13,7 @@ pub mod text;
 
 pub use rules::{
     access::{approval, password, permission},
-    activity, health, job, member_history,
+    activity, health, host_jobs, host_outage, job, member_history,
     observe::{groups, hosts, identity, lag, leader, outside_change, participation, quorum},
     planning::{change, maintenance, plan, plan::recovery, policy},
     preflight, readiness, snapshots, urgency, view,

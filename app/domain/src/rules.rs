@@ -4,6 +4,8 @@
 pub mod access;
 pub mod activity;
 pub mod health;
+pub mod host_jobs;
+pub mod host_outage;
 mod issues;
 pub mod job;
 pub mod member_history;

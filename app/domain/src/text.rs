@@ -12,6 +12,7 @@ mod clusters;
 pub(crate) mod command;
 mod console;
 mod groups;
+pub mod hosts;
 mod issues;
 mod maintenance;
 mod membership;

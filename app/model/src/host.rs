@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ClusterName, MemberId, Role};
+use crate::{ClusterName, Issue, MemberId, Role, StopVerdict};
 
 /// The blocks `[[hosts]]`: for each name and alias, all names of that machine. Cheap to clone.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -110,6 +110,74 @@ pub struct HostSummary {
     pub reason: Option<String>,
     /// The ID of a granted maintenance of one of its members.
     pub maintenance: Option<String>,
+    /// Present while none of its members responds.
+    pub issue: Option<Issue>,
+}
+
+/// The machine that an issue is about.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct IssueHost {
+    pub name: String,
+    pub members: Vec<HostedMember>,
+}
+
+/// What is known about a machine on which no member responds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HostOutageCause {
+    /// Neither Quorate nor a leader reaches the machine.
+    Down,
+    /// Quorate does not reach the machine, but the other members may.
+    Unreachable,
+    /// The machine refuses or accepts connections, or was not tested.
+    MembersSilent,
+}
+
+/// The short answer to "may it stop?".
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum HostAnswer {
+    Yes,
+    NotNow,
+    /// Waiting cannot help.
+    No,
+    /// Not all its members are known to Quorate, or visible to the user.
+    Unknown,
+    /// The test whether its members could start again has not ended.
+    Checking,
+    InMaintenance,
+    Outage(HostOutageCause),
+}
+
+/// A command, or why the job is not possible.
+pub type HostJob = Result<String, String>;
+
+/// A host as pages show it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostRow {
+    pub summary: HostSummary,
+    pub answer: HostAnswer,
+    /// A few words after the answer: "k8s-prod needs it".
+    pub note: String,
+    pub verdicts: Vec<StopVerdict>,
+    pub is_pod: bool,
+    /// Why the user cannot start its maintenance.
+    pub maintenance_refusal: Option<String>,
+    /// For a pod, its restart.
+    pub reboot: HostJob,
+    /// For a machine, with a placeholder for the new one.
+    pub replace: HostJob,
+    /// The IDs of the open plans that remove its members.
+    pub plans: BTreeMap<ClusterName, String>,
+}
+
+/// The first hosts that match a filter, those in trouble first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostList {
+    pub total: usize,
+    /// Those with a member that responds.
+    pub up: usize,
+    pub matching: usize,
+    pub rows: Vec<HostRow>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
-use crate::{MemberId, NextStep, Statement, Timestamp};
+use crate::{IssueHost, MemberId, NextStep, Statement, Timestamp};
 
 /// Answers "may it lose another node?"
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -72,6 +72,8 @@ pub enum IssueCode {
     LeaderUnknown,
     /// Quorate cannot reach most voters, but the cluster still serves.
     MajorityUnreachable,
+    /// No member on a machine responds. In lists and notifications, it replaces their own issues.
+    HostDown,
     /// A member does not respond.
     MemberUnreachable,
     /// An OpenBao or Vault node is sealed.
@@ -331,6 +333,12 @@ pub struct Issue {
     pub next_steps: Vec<NextStep>,
     /// What it means for changes; `None` if nothing.
     pub restriction: Option<Restriction>,
+    /// Only for `host-down`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<Box<IssueHost>>,
+    /// Only Quorate cannot reach the member.
+    #[serde(skip)]
+    pub has_leader_contact: bool,
 }
 
 impl Issue {
@@ -364,6 +372,8 @@ impl Issue {
             code,
             member,
             restriction,
+            host: None,
+            has_leader_contact: false,
             since,
             severity,
             muted: false,
@@ -504,6 +514,7 @@ impl IssueCode {
             | Self::MajorityUnreachable
             | Self::LeaderUnknown => Hazard::NoLeader,
             Self::MemberUnreachable
+            | Self::HostDown
             | Self::MemberSealed
             | Self::MemberNotStarted
             | Self::MemberCannotJoin

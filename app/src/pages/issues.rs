@@ -260,6 +260,8 @@ mod tests {
             text: "The copy to <siem> is behind.".to_owned(),
             hint: Some("It answers 503.".to_owned()),
             restriction: None,
+            host: None,
+            has_leader_contact: false,
             next_steps: vec![NextStep::manual("It answers 503.")],
         }
     }

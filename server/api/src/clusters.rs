@@ -307,7 +307,7 @@ impl From<OpenPlan> for OpenPlanResponse {
 /// An issue in the list of all issues.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct IssueItem {
-    /// `None` for an issue of Quorate itself.
+    /// `None` for an issue of a host or of Quorate itself.
     pub cluster: Option<ClusterName>,
     #[serde(flatten)]
     pub issue: Issue,

@@ -192,6 +192,7 @@ impl Control {
             core: Arc::clone(&core),
             access: access.clone(),
             clusters: Arc::new(clusters),
+            away_members: Arc::default(),
             host_addresses: Arc::new(HostAddresses::new(settings.resolver)),
             events: Arc::new(events),
             states: Arc::new(StateLog::new(database.clone())),
@@ -298,6 +299,7 @@ impl Control {
         core.loops.spawn(housekeeping::run(self.clone()));
         core.loops.spawn(monitor.clone().save_states());
         core.loops.spawn(monitor.clone().watch_hosts());
+        core.loops.spawn(monitor.clone().watch_host_outages());
         core.loops.spawn(issues::watch(monitor.clone()));
         core.loops.spawn(refusals::summarize(Arc::clone(core)));
         core.loops.spawn(anchor::save_checkpoints(Arc::clone(core)));

@@ -14,6 +14,7 @@ pub(crate) mod clusters;
 pub(crate) mod diagnosis;
 pub(crate) mod events;
 mod groups;
+pub(crate) mod host_outages;
 pub(crate) mod hosts;
 mod installations;
 pub(crate) mod issues;
@@ -42,6 +43,7 @@ pub struct Monitor {
     /// The registry: all configured clusters.
     pub(crate) clusters: Arc<Registry>,
     pub(crate) host_addresses: Arc<hosts::HostAddresses>,
+    pub(crate) away_members: Arc<host_outages::AwayMembers>,
     pub(crate) events: Arc<EventLog>,
     pub(crate) states: Arc<states::StateLog>,
     pub(crate) cluster_table: ClusterTable,

@@ -3,11 +3,15 @@
 //! One loop per receiver, so a slow one delays no other. What each receiver knows is in the store:
 //! a restart repeats nothing.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_domain::text;
+use quorate_domain::{host_outage::members_of, text};
 use quorate_model::{
     ClusterName, ClusterSelector, ClusterSummary, EventKind, Issue, Severity, Timestamp,
 };
@@ -17,10 +21,12 @@ use tokio::{sync::watch, time::Instant};
 use crate::{Core, Monitor, Result, approvals::ApprovalService};
 
 pub(crate) mod deliveries;
+mod hosts;
 mod receiver_state;
 mod relevant;
 pub(crate) mod store;
 
+use hosts::{CurrentHosts, ReportedHosts};
 pub(crate) use receiver_state::ReceiverState;
 use store::NotificationTable;
 
@@ -42,7 +48,7 @@ const ENDINGS_WAIT: Duration = Duration::from_secs(5);
 pub struct NotifiedIssue {
     /// The same in all notifications from its start to its end.
     pub id: String,
-    /// `None` for issues of Quorate itself.
+    /// `None` for issues of a host or of Quorate itself.
     pub cluster: Option<ClusterName>,
     #[serde(flatten)]
     pub issue: Issue,
@@ -115,6 +121,7 @@ struct CurrentIssues {
     /// The clusters whose recovery has started.
     recovering: Vec<ClusterName>,
     of_quorate: Vec<Issue>,
+    hosts: CurrentHosts,
     is_complete: bool,
 }
 
@@ -163,6 +170,7 @@ impl Notifications {
                 service: self.clone(),
                 receiver,
                 state: state.unwrap_or_default(),
+                hosts: ReportedHosts::default(),
                 failed_attempts: 0,
                 next_attempt: Instant::now(),
                 last_sent: None,
@@ -195,10 +203,20 @@ impl Notifications {
             let recovering = self.monitor.clusters.values();
             let recovering = recovering
                 .filter(|cluster| cluster.recoveries().iter().any(|plan| plan.has_started));
+            let undecided = self
+                .monitor
+                .unpolled_neighbors()
+                .into_iter()
+                .map(|(member, _)| member)
+                .collect();
             let current = CurrentIssues {
                 requests_for_approval: self.approvals.notifications(),
                 recovering: recovering.map(|monitor| monitor.name().clone()).collect(),
                 of_clusters: clusters.map(|cluster| cluster.row(now)).collect(),
+                hosts: CurrentHosts {
+                    outages: self.monitor.all_host_outages(),
+                    undecided,
+                },
                 of_quorate: self.monitor.own_issues_without_causes(),
                 is_complete: Instant::now() >= *self.complete_at.lock(),
             };
@@ -212,6 +230,7 @@ struct Delivery {
     service: Notifications,
     receiver: Arc<dyn NotificationReceiver>,
     state: ReceiverState,
+    hosts: ReportedHosts,
     /// Since the last success.
     failed_attempts: u32,
     next_attempt: Instant,
@@ -243,15 +262,23 @@ impl Delivery {
             let current = Arc::clone(&issues.borrow_and_update());
             let now = self.service.core.now();
             let selector = &self.receiver.settings().selector;
-            let is_monitored = |name: &ClusterName| {
-                current
-                    .of_clusters
-                    .iter()
-                    .any(|cluster| cluster.name == *name && selector.covers(name, &cluster.tags))
-            };
+            let monitored: BTreeSet<&ClusterName> = current
+                .of_clusters
+                .iter()
+                .filter(|cluster| selector.covers(&cluster.name, &cluster.tags))
+                .map(|cluster| &cluster.name)
+                .collect();
+            let is_monitored = |name: &ClusterName| monitored.contains(name);
             self.state.end_unmonitored(is_monitored, now);
             let severity = self.receiver.settings().severity;
             let visible = self.visible(&current);
+            let visible = self.hosts.merge(
+                visible,
+                &current.hosts,
+                &self.state.open(),
+                is_monitored,
+                now,
+            );
             self.state
                 .update(&visible, severity, current.is_complete, now);
             if Instant::now() >= self.next_attempt
@@ -391,12 +418,28 @@ const NAMED: usize = 3;
 fn record_delivery(monitor: &Monitor, receiver: &str, issues: &[NotifiedIssue]) {
     let mut by_cluster: BTreeMap<ClusterName, (Vec<String>, u64, u64)> = BTreeMap::new();
     for issue in issues {
-        let cluster = issue.cluster.clone().unwrap_or_default();
-        let (started, more, ended) = by_cluster.entry(cluster).or_default();
-        match issue.ended_at {
-            Some(_) => *ended += 1,
-            None if started.len() < NAMED => started.push(issue.issue.text.clone()),
-            None => *more += 1,
+        let mut texts: Vec<_> = members_of(&issue.issue)
+            .iter()
+            .map(|member| {
+                (
+                    member.cluster.clone(),
+                    text::hosts::outage_of_member(&member.name),
+                )
+            })
+            .collect();
+        if texts.is_empty() {
+            texts.push((
+                issue.cluster.clone().unwrap_or_default(),
+                issue.issue.text.clone(),
+            ));
+        }
+        for (cluster, text) in texts {
+            let (started, more, ended) = by_cluster.entry(cluster).or_default();
+            match issue.ended_at {
+                Some(_) => *ended += 1,
+                None if started.len() < NAMED => started.push(text),
+                None => *more += 1,
+            }
         }
     }
     let now = monitor.core.now();

@@ -49,6 +49,12 @@ pub async fn list_hosts(client: &ApiClient, read: &ReadArgs) -> Result<Exit, Ctl
     Ok(read.print(&page, |page| {
         let heading = ["host", "aliases", "zone", "members", "may stop", "reason"];
         output::table_of(heading, page.items.iter().map(host_row));
+        let issues = page.items.iter().filter_map(|host| host.issue.as_ref());
+        for issue in issues.filter(|issue| !issue.muted) {
+            output::print("");
+            output::print(issue.text.clone());
+            print_next_steps(&issue.next_steps);
+        }
     }))
 }
 

@@ -39,9 +39,10 @@ pub(crate) fn plan_title(goal: &Goal, view: &ClusterView) -> String {
         Goal::Recover { .. } => format!("Recover {}", view.name),
         Goal::Reshape { shape } => super::policy_title(shape, view),
     };
-    match &view.group {
-        Some(group) => format!("{title} in {group}"),
-        None => title,
+    match (goal, &view.group) {
+        (Goal::Recover { .. }, None) => title,
+        (Goal::Recover { .. }, Some(group)) => format!("{title} in {group}"),
+        _ => format!("{title} in {}", view.place()),
     }
 }
 

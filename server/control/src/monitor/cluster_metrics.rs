@@ -167,6 +167,8 @@ mod tests {
             hint: None,
             next_steps: Vec::new(),
             restriction: None,
+            host: None,
+            has_leader_contact: false,
         }
     }
 

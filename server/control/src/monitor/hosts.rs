@@ -9,7 +9,7 @@ use std::{
 
 use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
-use quorate_domain::hosts::{ClusterPlacements, HostMap, Placement};
+use quorate_domain::hosts::{ClusterPlacements, HostMap, Placement, ResolvedNames};
 use quorate_driver_api::NameResolver;
 use quorate_model::{ClusterName, HostAliases, normalize_host};
 use tokio::time::{Instant, timeout};
@@ -29,6 +29,8 @@ const LOOKUPS_AT_ONCE: usize = 32;
 pub(crate) struct HostAddresses {
     resolver: Option<Arc<dyn NameResolver>>,
     lookups: Mutex<BTreeMap<String, Lookup>>,
+    /// Of all clusters, and when it was last compared with them.
+    map: Mutex<Option<(Instant, Arc<HostMap>)>>,
 }
 
 #[derive(Default)]
@@ -43,6 +45,7 @@ impl HostAddresses {
         Self {
             resolver,
             lookups: Mutex::default(),
+            map: Mutex::default(),
         }
     }
 
@@ -92,6 +95,31 @@ impl HostAddresses {
 impl Monitor {
     /// The hosts of the clusters that `includes` selects, by the last polls and lookups.
     pub(crate) fn host_map(&self, includes: impl Fn(&ClusterName) -> bool) -> HostMap {
+        let (clusters, resolved) = self.host_map_input(includes);
+        HostMap::new(clusters, &self.host_aliases(), resolved)
+    }
+
+    /// The same for all clusters, for frequent readers. It is built again only after a change.
+    pub(crate) fn shared_host_map(&self, max_age: Duration) -> Arc<HostMap> {
+        let known = self.host_addresses.map.lock().clone();
+        if let Some((at, map)) = &known
+            && at.elapsed() < max_age
+        {
+            return Arc::clone(map);
+        }
+        let (clusters, resolved) = self.host_map_input(|_| true);
+        let map = match known {
+            Some((_, map)) if map.is_of(&clusters, &resolved) => map,
+            _ => Arc::new(HostMap::new(clusters, &self.host_aliases(), resolved)),
+        };
+        *self.host_addresses.map.lock() = Some((Instant::now(), Arc::clone(&map)));
+        map
+    }
+
+    fn host_map_input(
+        &self,
+        includes: impl Fn(&ClusterName) -> bool,
+    ) -> (Vec<ClusterPlacements>, ResolvedNames) {
         let clusters = self
             .clusters
             .values()
@@ -106,7 +134,7 @@ impl Monitor {
                 .map(|(name, lookup)| (name.clone(), lookup.addresses.clone()))
                 .collect()
         };
-        HostMap::new(clusters, &self.host_aliases(), resolved)
+        (clusters, resolved)
     }
 
     /// Looks up the names of all hosts, and those that a user has `typed`.

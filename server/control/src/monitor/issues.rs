@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_database::Reserve;
-use quorate_domain::{permission::allows, text, view::issues_by_severity};
+use quorate_domain::{host_outage, permission::allows, text};
 use quorate_model::{
     ClusterName, Issue, IssueCode, NextStep, Permission, Severity, Statement, Timestamp,
 };
@@ -165,11 +165,22 @@ impl Monitor {
         self.update_own_issues().into_iter().map(issue).collect()
     }
 
-    /// All issues that `operator` may see, worst first; those without a cluster concern Quorate
+    /// All issues that `operator` may see, worst first; those without a cluster concern a host or Quorate
     /// itself.
     #[must_use]
     pub fn issues(&self, operator: &Operator) -> Vec<(Option<ClusterName>, Issue)> {
-        issues_by_severity(&self.fleet(operator), &self.console_issues(operator))
+        let own = self.console_issues(operator).into_iter();
+        let mut issues: Vec<_> = own.map(|issue| (None, issue)).collect();
+        for row in self.rows(operator) {
+            issues.extend(
+                row.issues
+                    .iter()
+                    .map(|issue| (Some(row.name.clone()), issue.clone())),
+            );
+        }
+        host_outage::merge(issues, &self.all_host_outages(), |cluster| {
+            self.sees(operator, cluster)
+        })
     }
 
     fn update_own_issues(&self) -> Vec<(Timestamp, ConsoleIssue)> {

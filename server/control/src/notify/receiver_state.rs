@@ -6,7 +6,7 @@
 
 use std::{cmp::Reverse, collections::VecDeque};
 
-use quorate_domain::text;
+use quorate_domain::{host_outage::members_of, text};
 use quorate_model::{ClusterName, Issue, IssueCode, Severity, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -174,8 +174,11 @@ impl ReceiverState {
         now: Timestamp,
     ) {
         for tracked in self.issues.iter_mut().filter(|tracked| !tracked.is_over()) {
-            let cluster = tracked.issue.cluster.as_ref();
-            if cluster.is_some_and(|cluster| !is_monitored(cluster)) {
+            let on_host = members_of(&tracked.issue.issue)
+                .iter()
+                .map(|member| &member.cluster);
+            let is_watched = on_host.chain(&tracked.issue.cluster).all(&is_monitored);
+            if !is_watched {
                 tracked.issue.ended_at = Some(now);
                 tracked.is_flickering = false;
             }
@@ -253,7 +256,9 @@ fn take_issue_of(
             && known.issue.member == issue.member
             && known.cluster.as_ref() == cluster
             && is_same_decision(&known.issue, issue)
-            && (cluster.is_some() || has_same_text(tracked))
+            && known.issue.host.as_ref().map(|host| &host.name)
+                == issue.host.as_ref().map(|host| &host.name)
+            && (cluster.is_some() || issue.host.is_some() || has_same_text(tracked))
     };
     let same = issues
         .iter()

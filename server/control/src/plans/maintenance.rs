@@ -24,6 +24,7 @@ use crate::{
 };
 
 mod grant;
+mod hosts;
 mod members;
 mod request;
 mod watch;
@@ -45,6 +46,7 @@ pub struct Maintenances {
     table: WorkTable,
     /// By ID, so in the order of arrival. Reservations are published under this lock.
     open: Arc<Mutex<BTreeMap<String, OpenMaintenance>>>,
+    restart_tests: Arc<hosts::RestartTests>,
 }
 
 /// A maintenance that has not ended.
@@ -74,6 +76,7 @@ impl Maintenances {
             changes: changes.clone(),
             table,
             open: Arc::default(),
+            restart_tests: Arc::default(),
         }
     }
 

@@ -31,6 +31,10 @@ impl Links {
                 format!("/clusters/{}", segment(name.as_str())),
                 name.as_str(),
             ),
+            None if notified.issue.host.is_some() => (
+                format!("/hosts/{}", segment(place(notified))),
+                place(notified),
+            ),
             None => ("/issues".to_owned(), words::ISSUES),
         };
         (self.0.path(&path), issues::open(name))
@@ -38,6 +42,9 @@ impl Links {
 }
 
 fn place(notified: &NotifiedIssue) -> &str {
+    if let Some(host) = &notified.issue.host {
+        return &host.name;
+    }
     let cluster = notified.cluster.as_ref();
     cluster.map_or(issues::QUORATE_ITSELF, |name| name.as_str())
 }
@@ -126,6 +133,9 @@ fn alert(notified: &NotifiedIssue, sent_at: Timestamp, links: &Links) -> Value {
     });
     if let Some(cluster) = &notified.cluster {
         labels["cluster"] = json!(cluster);
+    }
+    if let Some(host) = &issue.host {
+        labels["host"] = json!(host.name);
     }
     // Several destinations can fail, and several requests can wait, with the same labels.
     if notified.cluster.is_none() || issue.code == IssueCode::ApprovalNeeded {

@@ -29,8 +29,12 @@ pub(super) fn member_issues(
     member: &MemberStatus<'_>,
     found: &mut Vec<Issue>,
 ) {
+    let has_leader_contact = is_reached_only_by_leader(status, member);
     let mut add = |code, severity, statement| {
-        found.push(issue(status, code, Some(member), severity, statement));
+        found.push(Issue {
+            has_leader_contact,
+            ..issue(status, code, Some(member), severity, statement)
+        });
     };
     let name = member.member.label();
     let role = member.member.role;
@@ -45,16 +49,6 @@ pub(super) fn member_issues(
         Some(Answer::Silent(why)) => {
             if let Some(silent) = member.silent_ms {
                 let thresholds = &status.registration.thresholds;
-                let since = status.memory.silent_since.get(&member.member.id);
-                let has_leader_contact = since.is_some_and(|since| {
-                    // A new leader counts the time since the last contact from its election.
-                    let since = status
-                        .leader
-                        .since
-                        .map_or(*since, |elected_at| elected_at.max(*since));
-                    let silent_ms = status.now.since(since);
-                    has_leader_contact(status.observation, &member.member.id, silent_ms)
-                });
                 let severity = match silent {
                     silent if silent < thresholds.silent_after_ms => Severity::Info,
                     // It may be restarting.
@@ -178,6 +172,19 @@ pub(super) fn member_issues(
         );
     }
     pending_role_issue(status, member, found);
+}
+
+fn is_reached_only_by_leader(status: &ClusterStatus<'_>, member: &MemberStatus<'_>) -> bool {
+    let since = status.memory.silent_since.get(&member.member.id);
+    since.is_some_and(|since| {
+        // A new leader counts the time since the last contact from its election.
+        let since = status
+            .leader
+            .since
+            .map_or(*since, |elected_at| elected_at.max(*since));
+        let silent_ms = status.now.since(since);
+        has_leader_contact(status.observation, &member.member.id, silent_ms)
+    })
 }
 
 /// While no node reports the membership, only the answers of the polled nodes are available.

@@ -99,8 +99,26 @@ pub struct KnownHost {
 
 impl KnownHost {
     /// Its members have only addresses like `localhost`, which do not show who shares a machine.
-    pub(crate) fn is_local(&self) -> bool {
+    pub fn is_local(&self) -> bool {
         is_local(&self.name)
+    }
+
+    /// Whether each word of `filter` is part of one of its names, clusters or members, or of `zones`.
+    #[must_use]
+    pub fn matches(&self, filter: &str, zones: &[&str]) -> bool {
+        filter.to_lowercase().split_whitespace().all(|word| {
+            let members = self
+                .members
+                .iter()
+                .flat_map(|member| [member.cluster.as_str(), member.name.as_str()]);
+            let mut texts = self
+                .names
+                .iter()
+                .map(String::as_str)
+                .chain(members)
+                .chain(zones.iter().copied());
+            texts.any(|text| text.to_lowercase().contains(word))
+        })
     }
 
     /// Without an address, it may be another name of any host.
@@ -116,6 +134,47 @@ pub struct HostMap {
     pub hosts: Vec<KnownHost>,
     pub(crate) clusters: Vec<ClusterPlacements>,
     resolved: ResolvedNames,
+    index: HostIndex,
+}
+
+/// Positions in the list of hosts, so that a question about one host does not read all of them.
+#[derive(Clone, Debug, Default)]
+struct HostIndex {
+    /// By the [`stem`] of each of their names, and of the names of their members.
+    by_stem: BTreeMap<String, BTreeSet<usize>>,
+    by_member: BTreeMap<ClusterName, BTreeMap<MemberId, usize>>,
+    unresolved: Vec<usize>,
+}
+
+impl HostIndex {
+    fn new(hosts: &[KnownHost]) -> Self {
+        let mut index = Self::default();
+        for (at, host) in hosts.iter().enumerate() {
+            for name in host
+                .names
+                .iter()
+                .chain(host.members.iter().map(|member| &member.name))
+            {
+                index.by_stem.entry(stem(name)).or_default().insert(at);
+            }
+            for member in &host.members {
+                index
+                    .by_member
+                    .entry(member.cluster.clone())
+                    .or_default()
+                    .insert(member.id.clone(), at);
+            }
+            index.unresolved.extend(host.is_unresolved().then_some(at));
+        }
+        index
+    }
+}
+
+/// Equal for all names that may mean the same host. `10.0.0.1.example` has that of `10.0.0.1`.
+fn stem(name: &str) -> String {
+    let labels: Vec<&str> = name.split('.').take(4).collect();
+    let start = labels.join(".");
+    short_name(&start).unwrap_or(&start).to_ascii_lowercase()
 }
 
 impl HostMap {
@@ -129,6 +188,7 @@ impl HostMap {
             hosts: Vec::new(),
             clusters,
             resolved,
+            index: HostIndex::default(),
         };
         let configured = aliases.hosts().map(|names| KnownHost {
             name: names.first().cloned().unwrap_or_default(),
@@ -142,7 +202,56 @@ impl HostMap {
         let mut parts: Vec<KnownHost> = configured.chain(map.one_host_per_member()).collect();
         map.link_short_names(&mut parts);
         map.hosts = merge(parts);
+        map.index = HostIndex::new(&map.hosts);
         map
+    }
+
+    /// Whether it was built from this input.
+    #[must_use]
+    pub fn is_of(&self, clusters: &[ClusterPlacements], resolved: &ResolvedNames) -> bool {
+        self.resolved == *resolved
+            && self.clusters.len() == clusters.len()
+            && self.clusters.iter().zip(clusters).all(|(one, other)| {
+                std::sync::Arc::ptr_eq(&one.registration, &other.registration)
+                    && one.seeds == other.seeds
+                    && one.members == other.members
+            })
+    }
+
+    /// The hosts of these members, each once, by name.
+    pub fn hosts_of<'a>(
+        &self,
+        members: impl IntoIterator<Item = (&'a ClusterName, &'a MemberId)>,
+    ) -> Vec<&KnownHost> {
+        let positions: BTreeSet<usize> = members
+            .into_iter()
+            .filter_map(|(cluster, id)| self.index.by_member.get(cluster)?.get(id).copied())
+            .collect();
+        positions
+            .into_iter()
+            .filter_map(|at| self.hosts.get(at))
+            .collect()
+    }
+
+    pub(crate) fn unresolved(&self) -> impl Iterator<Item = &KnownHost> {
+        self.index
+            .unresolved
+            .iter()
+            .filter_map(|at| self.hosts.get(*at))
+    }
+
+    /// The host with members that has exactly this name or alias; without one, all that the text may mean.
+    #[must_use]
+    pub fn find(&self, text: &str) -> Vec<&KnownHost> {
+        let mut hosts: Vec<&KnownHost> = self.named(text).map(|(host, _)| host).collect();
+        hosts.retain(|host| !host.members.is_empty());
+        hosts.dedup_by(|one, other| one.name == other.name);
+        let name = normalize_host(text);
+        let exact = hosts
+            .iter()
+            .copied()
+            .find(|host| host.names.contains(&name));
+        exact.map_or(hosts, |host| vec![host])
     }
 
     /// The hosts that a user may mean. Members are often named after their machine, so their names count
@@ -152,7 +261,16 @@ impl HostMap {
         text: &str,
     ) -> impl Iterator<Item = (&KnownHost, Option<&Placement>)> {
         let wanted = self.with_addresses(&normalize_host(text));
-        self.hosts.iter().flat_map(move |host| {
+        let positions: BTreeSet<usize> = wanted
+            .iter()
+            .map(String::as_str)
+            .chain([text])
+            .filter_map(|name| self.index.by_stem.get(&stem(name)))
+            .flatten()
+            .copied()
+            .collect();
+        let hosts = positions.into_iter().filter_map(|at| self.hosts.get(at));
+        hosts.flat_map(move |host| {
             let is_named = overlaps(&host.names, &wanted);
             let members = host.members.iter().filter(move |member| {
                 !host.is_configured && member.name.eq_ignore_ascii_case(text)

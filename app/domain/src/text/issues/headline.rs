@@ -92,6 +92,7 @@ fn consequence(issue: &Issue, quorum: &Quorum, members: &[PictureMember]) -> Opt
         }
         Code::NoQuorum
         | Code::NoLeader
+        | Code::HostDown
         | Code::MemberStarting
         | Code::MemberLagging
         | Code::CannotRestart

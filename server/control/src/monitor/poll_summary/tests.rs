@@ -98,6 +98,8 @@ fn outage_is_recorded_as_warning_unless_it_is_planned() {
             hint: None,
             next_steps: Vec::new(),
             restriction: None,
+            host: None,
+            has_leader_contact: false,
         };
         IssueSummary::of(&issue, AT).1.severity
     };

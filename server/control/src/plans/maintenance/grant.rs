@@ -17,7 +17,7 @@ use quorate_domain::{
 use quorate_driver_api::RestartTest;
 use quorate_model::{
     Action, ChangeState, Check, ClusterName, Level, Maintenance, MaintenanceTarget, MemberId,
-    PartOf, ReasonCode, StopPreview, StopVerdict, Verb, audit::AuditAction,
+    PartOf, ReasonCode, StopPreview, StopVerdict, Timestamp, Verb, audit::AuditAction,
 };
 use serde_json::json;
 
@@ -280,7 +280,32 @@ impl Maintenances {
         maintenance: &Maintenance,
         operator: &Operator,
     ) -> StopPreview {
-        let mut verdicts = self.verdicts(maintenance, operator, None);
+        self.in_turn(
+            maintenance,
+            operator,
+            self.verdicts(maintenance, operator, None),
+        )
+    }
+
+    /// For lists, whose clusters are polled less often than a grant demands.
+    pub(super) fn judge_by_last_polls(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+    ) -> StopPreview {
+        let now = self.core.now();
+        let verdicts = self.verdicts_at(maintenance, operator, None, |monitor| {
+            monitor.current_poll_at(now).unwrap_or(now)
+        });
+        self.in_turn(maintenance, operator, verdicts)
+    }
+
+    fn in_turn(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+        mut verdicts: Vec<StopVerdict>,
+    ) -> StopPreview {
         let has_turn = maintenance.is_granted()
             || maintenance.plan.is_some()
             || verdicts.iter().any(|verdict| !verdict.ready);
@@ -329,8 +354,18 @@ impl Maintenances {
         operator: &Operator,
         proofs: Option<&Proofs>,
     ) -> Vec<StopVerdict> {
+        self.verdicts_at(maintenance, operator, proofs, |_| self.core.now())
+    }
+
+    fn verdicts_at(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+        proofs: Option<&Proofs>,
+        time_of: impl Fn(&ClusterMonitor) -> Timestamp,
+    ) -> Vec<StopVerdict> {
         let verdict = |monitor: &Arc<ClusterMonitor>| {
-            let view = monitor.with_work_of_groups(monitor.view(self.core.now()));
+            let view = monitor.with_work_of_groups(monitor.view(time_of(monitor)));
             let stop = Stop {
                 members: &members_in(maintenance, monitor),
                 is_one_unit: !matches!(&maintenance.request.target, MaintenanceTarget::Members { members, .. } if members.len() > 1),

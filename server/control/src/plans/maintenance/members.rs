@@ -1,6 +1,4 @@
-//! The members that a maintenance covers, and the list of hosts.
-
-use std::{collections::BTreeSet, time::Duration};
+//! The members that a maintenance covers.
 
 use futures::future::join_all;
 use quorate_domain::{
@@ -9,15 +7,9 @@ use quorate_domain::{
     maintenance::{Coverage, Uncounted},
     text,
 };
-use quorate_driver_api::RestartTest;
-use quorate_model::{
-    ClusterName, Expect, HostSummary, HostedMember, Maintenance, MaintenanceRequest,
-    MaintenanceTarget, MemberId,
-};
+use quorate_model::{Expect, Maintenance, MaintenanceRequest, MaintenanceTarget, MemberId};
 
-use super::{
-    Maintenances, finish_test, has_member, request::question, shown_target, watch::blocker,
-};
+use super::{Maintenances, has_member, shown_target};
 use crate::{
     ControlError, Operator, Result,
     changes::actions::request,
@@ -27,36 +19,8 @@ use crate::{
 const MAX_MEMBERS: usize = 64;
 /// How many hosts the error about an unknown one lists.
 const LISTED_HOSTS: usize = 30;
-/// The list of hosts tests all clusters, and a test may download a snapshot.
-const LIST_TEST: RestartTest = RestartTest::Preview {
-    max_age: Duration::from_secs(600),
-};
 
 impl Maintenances {
-    /// The hosts of the clusters that `operator` may see, and whether each may stop. Reserves nothing.
-    pub async fn hosts(&self, operator: &Operator) -> Vec<HostSummary> {
-        self.monitor.refresh(operator, None).await;
-        let monitors: Vec<_> = self.monitor.visible_clusters(operator).collect();
-        let tests = monitors
-            .iter()
-            .map(|monitor| finish_test(monitor, LIST_TEST));
-        let (have_ended, _) = futures::join!(join_all(tests), self.monitor.resolve_hosts(&[]));
-        let untested: Vec<_> = monitors
-            .iter()
-            .zip(have_ended)
-            .filter(|(_, has_ended)| !has_ended)
-            .map(|(monitor, _)| monitor.name())
-            .collect();
-        // The checks refuse an old poll.
-        self.monitor.refresh(operator, None).await;
-        let all = self.monitor.host_map(|_| true);
-        let open = self.open(operator);
-        self.visible_hosts(operator)
-            .into_iter()
-            .map(|host| self.summarize(operator, &host, &all, &open, &untested))
-            .collect()
-    }
-
     fn visible_hosts(&self, operator: &Operator) -> Vec<KnownHost> {
         let mut hosts = self
             .monitor
@@ -64,69 +28,6 @@ impl Maintenances {
             .hosts;
         hosts.retain(|host| !host.members.is_empty());
         hosts
-    }
-
-    fn summarize(
-        &self,
-        operator: &Operator,
-        host: &KnownHost,
-        all: &HostMap,
-        open: &[Maintenance],
-        untested: &[&ClusterName],
-    ) -> HostSummary {
-        let target = MaintenanceTarget::Host {
-            host: host.name.clone(),
-        };
-        let coverage = maintenance::coverage(all, &target, &[], Expect::Reboot);
-        let mut stop = self.new_maintenance(operator, question(target, Expect::Reboot));
-        let refusal = match cover(&mut stop, coverage) {
-            Err(error) => Some(error.problem().with_hint()),
-            Ok(()) if !self.sees_all(operator, &stop) => Some(text::host_has_hidden_members()),
-            Ok(()) => blocker(&self.judge_in_turn(&stop, operator)),
-        };
-        let is_untested = host
-            .members
-            .iter()
-            .any(|member| untested.contains(&&member.cluster));
-        let refusal = refusal.or_else(|| is_untested.then(text::still_testing));
-        let mut members = Vec::new();
-        let mut zones = BTreeSet::new();
-        for placed in &host.members {
-            let Some(monitor) = self.monitor.clusters.get(&placed.cluster) else {
-                continue;
-            };
-            let view = monitor.overview(self.core.now());
-            let registration = monitor.registration();
-            let zone =
-                maintenance::member_zones(&view, &registration).find(|(id, _)| **id == placed.id);
-            zones.extend(zone.and_then(|(_, zone)| zone).map(str::to_owned));
-            members.push(HostedMember {
-                cluster: placed.cluster.clone(),
-                id: placed.id.clone(),
-                name: view.label_of(&placed.id).to_owned(),
-                role: view.member(&placed.id).map(|member| member.role),
-            });
-        }
-        let granted = open.iter().find(|other| {
-            other.is_granted()
-                && members
-                    .iter()
-                    .any(|member| has_member(other, &member.cluster, &member.id))
-        });
-        HostSummary {
-            name: host.name.clone(),
-            aliases: host
-                .names
-                .iter()
-                .filter(|name| **name != host.name)
-                .cloned()
-                .collect(),
-            zone: zones.pop_first().filter(|_| zones.is_empty()),
-            may_stop: refusal.is_none(),
-            reason: refusal.or(stop.warnings.into_iter().next()),
-            maintenance: granted.map(|granted| granted.id.clone()),
-            members,
-        }
     }
 
     pub(super) fn sees_all(&self, operator: &Operator, stop: &Maintenance) -> bool {
@@ -299,7 +200,7 @@ impl Maintenances {
 }
 
 /// Sets the members, the title and the warnings about the host. A grant loses no member, whatever DNS reports later.
-fn cover(stop: &mut Maintenance, coverage: Coverage) -> Result<()> {
+pub(super) fn cover(stop: &mut Maintenance, coverage: Coverage) -> Result<()> {
     match coverage.obstacle.filter(|_| !stop.request.force) {
         Some((_, Uncounted::MembersUnknown)) => {
             return Err(ControlError::WrongState {

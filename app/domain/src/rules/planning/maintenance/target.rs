@@ -62,10 +62,7 @@ pub fn coverage(
         }
     };
     let stops_machines = target.stops_machines(expect);
-    let (hosts, others): (Vec<&KnownHost>, Vec<&KnownHost>) = map
-        .hosts
-        .iter()
-        .partition(|host| host.members.iter().any(|member| meant.contains(&member)));
+    let hosts = map.hosts_of(meant.iter().map(|member| (&member.cluster, &member.id)));
     let mut coverage = Coverage::default();
     for (machine, host) in hosts.iter().enumerate() {
         let (own, mut neighbors): (Vec<&Placement>, Vec<&Placement>) = host
@@ -120,11 +117,15 @@ pub fn coverage(
             .iter()
             .all(|member| member.cluster != other.cluster)
     };
-    let is_unresolved = hosts.iter().any(|host| host.is_unresolved());
-    let may_be_same = |other: &&KnownHost| {
-        (is_unresolved || other.is_unresolved()) && other.members.iter().any(is_uncounted)
+    let has_uncounted = |other: &KnownHost| {
+        other.members.iter().any(is_uncounted) && hosts.iter().all(|host| host.name != other.name)
     };
-    if others.iter().any(may_be_same) {
+    let may_be_shared = if hosts.iter().any(|host| host.is_unresolved()) {
+        map.hosts.iter().any(has_uncounted)
+    } else {
+        map.unresolved().any(has_uncounted)
+    };
+    if may_be_shared {
         coverage.warnings.push(text::host_names_unresolved());
     }
     coverage
