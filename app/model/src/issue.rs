@@ -15,7 +15,6 @@ pub enum Verdict {
     /// There is an issue, or the tolerance is reduced.
     AtRisk,
     /// At least one voter responds, but fewer than a majority take part.
-    /// Fewer than a majority of the voters replicate.
     NoQuorum,
     /// No voter answers.
     Unknown,
@@ -61,6 +60,7 @@ pub enum IssueCode {
     ClusterSplit,
     /// A voter that a recovery has dropped runs, and may have its old data.
     FormerVoterRunning,
+    /// Fewer than a majority of the voters replicate.
     NoQuorum,
     /// No voter responds to Quorate.
     NobodyAnswers,

@@ -1,4 +1,4 @@
-//! Driver for OpenBao 2.5 to 2.7, and for Vault, which has the same API with fewer features.
+//! Driver for OpenBao, and for Vault, which has the same API with fewer features.
 //!
 //! It handles three peculiarities: OpenBao accepts a promotion long before it happens, a standby
 //! still names a dead leader, and a removed node answers as before. The driver decides nothing: it

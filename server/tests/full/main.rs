@@ -1,6 +1,6 @@
 //! Quorate with real clusters: known failure modes of each backend, its advice, maintenance and snapshots. Only
 //! `--full` and `--soak` build this program. Assertions read the state from the backends themselves, not from
-//! Quorate. The numbers in test names are those of the lists of accidents in docs/backends/.
+//! Quorate.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod advice;

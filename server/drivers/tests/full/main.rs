@@ -2,7 +2,7 @@
 //!
 //! The modules `settings` and `causes` use the settings that users have: a healthy cluster shows no
 //! issue, and each cause of trouble is the first issue, with a next step that removes it. The table
-//! in docs/backends/settings.md has a row for each test of a setting.
+//! in docs/backends/README.md lists these settings.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 
 mod agents;

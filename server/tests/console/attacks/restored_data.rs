@@ -22,9 +22,8 @@ const CONFIRM: usize = 1;
 
 /// Runs a block of commands from the documentation on the console in `folder`.
 fn run_documented(block: usize, folder: &Path) -> String {
-    let page = include_str!("../../../../docs/reference/server.md");
-    let (_, section) = page.split_once("### Confirm a restore").unwrap();
-    let commands = section.split("```sh\n").nth(block + 1).unwrap();
+    let page = include_str!("../../../../docs/guides/confirm-restore.md");
+    let commands = page.split("```sh\n").nth(block + 1).unwrap();
     run(commands.split_once("```").unwrap().0, folder)
 }
 

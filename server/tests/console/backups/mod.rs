@@ -46,7 +46,10 @@ fn shell(folder: &Path, option: &str, path: &Path, script: &str) -> (i32, String
 
 /// The first block of commands below a heading of the documentation.
 fn documented(heading: &str) -> &'static str {
-    let page = include_str!("../../../../docs/guides/back-up-quorate.md");
+    let page = concat!(
+        include_str!("../../../../docs/guides/back-up-quorate.md"),
+        include_str!("../../../../docs/guides/restore-quorate.md")
+    );
     let (_, section) = page.split_once(&format!("## {heading}\n")).unwrap();
     let (_, commands) = section.split_once("```sh\n").unwrap();
     commands.split_once("```").unwrap().0

@@ -1,4 +1,4 @@
-//! The commands for programs in docs/explanations/access.md, run as they are printed there.
+//! The commands for programs in docs/guides/emergency-access.md, run as they are printed there.
 
 use std::process::Command;
 
@@ -12,7 +12,7 @@ async fn documented_commands_reach_the_api() {
     let setup = BreakGlassSetup::start().await;
     let path = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../docs/explanations/access.md"
+        "/../docs/guides/emergency-access.md"
     );
     let docs = std::fs::read_to_string(path).unwrap();
     let (_, commands) = docs.split_once(BEGIN).unwrap();

@@ -1,4 +1,4 @@
-//! etcd with the settings of docs/backends/settings.md.
+//! etcd with the settings of docs/backends/README.md.
 
 use std::{sync::Arc, time::Duration};
 

@@ -1,4 +1,4 @@
-//! OpenBao with the settings of docs/backends/settings.md, and Vault.
+//! OpenBao with the settings of docs/backends/README.md, and Vault.
 
 use std::{os::unix::fs::symlink, sync::Arc, time::Duration};
 

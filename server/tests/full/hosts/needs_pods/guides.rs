@@ -1,11 +1,14 @@
-//! `docs/reference/helm-chart.md` as it stands, with Quorate in a pod; and drains through its webhook.
+//! The pages on Kubernetes and the Helm chart as they are written, with Quorate in a pod; and drains through its webhook.
 
 use std::time::Instant;
 
 use super::pods::{PODS, advice_after};
 use crate::hosts::lab::{FIRST_HOSTS, Lab, OUTAGE};
 
-const GUIDE: &str = include_str!("../../../../../docs/reference/helm-chart.md");
+const GUIDE: &str = concat!(
+    include_str!("../../../../../docs/guides/kubernetes.md"),
+    include_str!("../../../../../docs/reference/helm-chart.md")
+);
 const UPGRADE: &str =
     "helm -n openbao upgrade quorate packaging/helm/quorate --reset-then-reuse-values";
 /// The user's shell. `ctl` has a port of its own each time, because pods come and go.
