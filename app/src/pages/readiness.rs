@@ -93,11 +93,15 @@ fn content(overview: &ReadinessOverview, ring: AnyView) -> AnyView {
 fn line(overview: &ReadinessOverview, item: &ReadinessItem) -> AnyView {
     let (mark, meaning) = words::state(item.state);
     let title = item.code.title();
-    let step = item.next_steps.first();
-    let text = match step {
-        Some(step) => format!("{} {}", item.text, step.text),
-        None => item.text.clone(),
+    let earlier = overview.readiness.items.iter();
+    let mut earlier = earlier.take_while(|other| other.code != item.code);
+    let same = earlier.find(|other| other.next_steps == item.next_steps);
+    let (advice, step) = match (item.next_steps.first(), same) {
+        (None, _) => (String::new(), None),
+        (Some(_), Some(other)) => (words::same_step(other.code.title()), None),
+        (Some(step), None) => (step.text.clone(), Some(step)),
     };
+    let text = format!("{} {advice}", item.text);
     let command = step.and_then(|step| command(step, title));
     let button = step.and_then(|step| button(overview, step));
     view! {

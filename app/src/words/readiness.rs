@@ -41,6 +41,11 @@ pub const fn state(state: ReadinessState) -> (&'static str, &'static str) {
 }
 
 #[must_use]
+pub fn same_step(line: &str) -> String {
+    format!("Follow the step under “{line}”.")
+}
+
+#[must_use]
 pub fn inspected(age_ms: u64) -> String {
     format!("inspected {}", figures::ago(age_ms))
 }

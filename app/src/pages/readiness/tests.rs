@@ -8,7 +8,7 @@ use crate::{
     rendered::{assert_contains, at, html},
 };
 
-/// Everything is ready, except for one line with this step.
+/// Everything is ready, except for two lines with this step.
 fn page(step: NextStep, installations: Option<Vec<Installation>>) -> String {
     let mut items = ReadinessCode::ALL.map(|code| ReadinessItem {
         code,
@@ -16,8 +16,10 @@ fn page(step: NextStep, installations: Option<Vec<Installation>>) -> String {
         text: "It works.".to_owned(),
         next_steps: Vec::new(),
     });
-    items[3].state = ReadinessState::Missing;
-    items[3].next_steps.push(step);
+    for (line, step) in [(3, step.clone()), (5, step)] {
+        items[line].state = ReadinessState::Missing;
+        items[line].next_steps.push(step);
+    }
     let overview = ReadinessOverview {
         cluster: "keys".into(),
         tags: Vec::new(),
@@ -38,15 +40,16 @@ fn missing_line_has_its_fix_to_copy() {
     assert_contains(
         &html,
         &[
-            "6 of 7 ready · checked 14:00:05 UTC",
+            "5 of 7 ready · checked 14:00:05 UTC",
             "aria-label=\"Missing\"",
             "<code>join_allowed</code>",
-            "join_allowed = []",
+            "Follow the step under “Replace a member”.",
             "Copy: Replace a member",
             "href=\"/q/clusters/keys/recovery\"",
         ],
     );
-    assert_eq!(html.matches("aria-label=\"Ready\"").count(), 6);
+    assert_eq!(html.matches("aria-label=\"Ready\"").count(), 5);
+    assert_eq!(html.matches("join_allowed = []").count(), 1);
     assert!(!html.contains("<details") && !html.contains("Installation"));
 }
 
