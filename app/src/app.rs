@@ -51,6 +51,8 @@ fn pages() -> impl IntoView {
                         (of_cluster("groups"), ParamSegment("group")),
                         RoutedPage::Cluster,
                     ),
+                    route(StaticSegment("hosts"), RoutedPage::Hosts),
+                    route(one_of("hosts", "name"), RoutedPage::Host),
                     route(StaticSegment("issues"), RoutedPage::Issues),
                     route(StaticSegment("snapshots"), RoutedPage::Snapshots),
                     route(StaticSegment("changes"), RoutedPage::Changes),

@@ -76,6 +76,12 @@ pub fn change_path(id: &str) -> String {
     path(&format!("/changes/{}", segment(id)))
 }
 
+/// The page of a host, by any of its names.
+#[must_use]
+pub fn host_path(name: &str) -> String {
+    path(&format!("/hosts/{}", segment(name)))
+}
+
 /// The page of a plan.
 #[must_use]
 pub fn plan_path(id: &str) -> String {

@@ -41,6 +41,8 @@ pub enum DialogSubject {
     Change(Action),
     /// With the member that is selected at first.
     Maintenance(Option<MemberId>),
+    /// Of this host, in all its clusters.
+    HostMaintenance(String),
     /// With the initial values of the fields.
     Plan(Goal),
 }

@@ -56,7 +56,7 @@ fn serialized() -> String {
 
 #[cfg(feature = "ssr")]
 mod render {
-    use axum::http::{HeaderMap, header};
+    use axum::http::{HeaderMap, Uri, header};
     use quorate_control::{Control, Operator};
 
     use super::{InitialData, PageState, Problem, Theme, UserSession};
@@ -66,14 +66,14 @@ mod render {
     };
 
     impl InitialData {
-        /// Gathers the content of the page at `path` for `operator`. Call it before rendering begins: a
+        /// Gathers the content of the page at `uri` for `operator`. Call it before rendering begins: a
         /// rendering that awaits may continue on another thread, where its signals are not
         /// available.
         pub async fn gather(
             control: &Control,
             operator: Option<&Operator>,
             base: &BasePath,
-            path: &str,
+            uri: &Uri,
             headers: &HeaderMap,
         ) -> Self {
             let mut initial = Self {
@@ -86,7 +86,9 @@ mod render {
                 return initial;
             };
             initial.session = Some(session(control, operator).await);
-            match load(control, operator, &Topic::of_path(base.strip(path))).await {
+            let topic =
+                Topic::of_path(base.strip(uri.path())).filtered_by(uri.query().unwrap_or_default());
+            match load(control, operator, &topic).await {
                 Ok(state) => initial.state = state,
                 Err((state, problem)) => {
                     initial.state = state;

@@ -15,6 +15,8 @@ use crate::{base::segment, reactive::memo, title};
 
 #[cfg(feature = "ssr")]
 mod content;
+#[cfg(feature = "ssr")]
+mod hosts;
 
 #[cfg(feature = "ssr")]
 pub use content::{initial_state, page_state, split_group_name, without_cluster};
@@ -39,6 +41,12 @@ pub struct PageState {
     pub plans: Vec<Value>,
     /// The open maintenance of the cluster, or the open and newest of all clusters. See [`parsed`].
     pub maintenance: Vec<Value>,
+    /// The rows of the list of hosts; a single one for a host's page. See [`parsed`].
+    pub hosts: Vec<Value>,
+    /// A [`crate::pages::hosts::HostContent`].
+    pub host_content: Option<Value>,
+    /// On the page of issues: the hosts on which no member responds.
+    pub host_outages: Vec<Issue>,
 }
 
 /// Reads a list that stays JSON in the document. The code for its type is then loaded with the
@@ -88,6 +96,9 @@ impl PageState {
                 "readiness" => apply_to_list(&mut self.readiness, change)?,
                 "events" => apply_to_list(&mut self.events, change)?,
                 "changes" => apply_to_list(&mut self.changes, change)?,
+                "hosts" => apply_to_list(&mut self.hosts, change)?,
+                "host_content" => self.host_content = Option::deserialize(change)?,
+                "host_outages" => apply_to_list(&mut self.host_outages, change)?,
                 "plans" => apply_to_list(&mut self.plans, change)?,
                 "maintenance" => apply_to_list(&mut self.maintenance, change)?,
                 _ => {}
@@ -147,6 +158,12 @@ pub enum Topic {
     /// Pages that list the clusters.
     Fleet,
     Issues,
+    Hosts {
+        filter: String,
+    },
+    Host {
+        name: String,
+    },
     Cluster {
         name: String,
     },
@@ -168,6 +185,12 @@ impl Topic {
         let mut parts = path.trim_matches('/').splitn(2, '/');
         match (parts.next().unwrap_or_default(), parts.next()) {
             ("" | "snapshots", None) => Self::Fleet,
+            ("hosts", None) => Self::Hosts {
+                filter: String::new(),
+            },
+            ("hosts", Some(name)) => Self::Host {
+                name: title::decode(name),
+            },
             ("issues", None) => Self::Issues,
             ("clusters", Some(rest)) => Self::Cluster {
                 name: title::cluster_name(rest),
@@ -183,11 +206,29 @@ impl Topic {
         }
     }
 
+    /// With the filter in the query of the page, for a list that the server filters.
+    #[must_use]
+    pub fn filtered_by(mut self, query: &str) -> Self {
+        const MOST_CHARACTERS: usize = 200;
+        let mut pairs = query.trim_start_matches('?').split('&');
+        if let Self::Hosts { filter } = &mut self
+            && let Some(text) = pairs.find_map(|pair| pair.strip_prefix("q="))
+        {
+            *filter = title::decode(&text.replace('+', " "))
+                .chars()
+                .take(MOST_CHARACTERS)
+                .collect();
+        }
+        self
+    }
+
     /// The query of the event stream's URL.
     #[must_use]
     pub fn query(&self) -> String {
         match self {
             Self::Fleet => "page=fleet".to_owned(),
+            Self::Hosts { filter } => format!("page=hosts&filter={}", segment(filter)),
+            Self::Host { name } => format!("page=host&name={}", segment(name)),
             Self::Issues => "page=issues".to_owned(),
             Self::Cluster { name } => format!("page=cluster&name={}", segment(name)),
             Self::Changes => "page=changes".to_owned(),

@@ -12,6 +12,7 @@ pub mod changes;
 pub mod cluster;
 pub mod fleet;
 pub mod groups;
+pub mod hosts;
 pub mod issues;
 pub mod lazy_pages;
 #[cfg(feature = "ssr")]
@@ -38,6 +39,8 @@ pub enum RoutedPage {
     Fleet,
     Cluster,
     Groups,
+    Hosts,
+    Host,
     Issues,
     Snapshots,
     Readiness,
@@ -57,6 +60,8 @@ impl ChooseView for RoutedPage {
             Self::Cluster => return view! { <cluster::ClusterPage/> }.into_any(),
             Self::Fleet => lazy_pages::overview(Overview::Fleet).await,
             Self::Groups => lazy_pages::overview(Overview::Groups).await,
+            Self::Hosts => lazy_pages::hosts().await,
+            Self::Host => lazy_pages::host().await,
             Self::Issues => lazy_pages::overview(Overview::Issues).await,
             Self::Snapshots => lazy_pages::overview(Overview::Snapshots).await,
             Self::Readiness => lazy_pages::overview(Overview::Readiness).await,

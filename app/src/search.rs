@@ -76,9 +76,11 @@ impl SearchQuery {
             Category::Page => true,
             Category::Cluster => self.cluster.is_none(),
             Category::ClusterAction => candidate.cluster == self.cluster,
-            Category::Section | Category::Member | Category::MemberAction | Category::Setting => {
-                false
-            }
+            Category::Section
+            | Category::Member
+            | Category::Host
+            | Category::MemberAction
+            | Category::Setting => false,
         }
     }
 }

@@ -67,7 +67,8 @@ pub fn follow() {
         return;
     };
     let path = use_location().pathname;
-    let topic = memo(move || Topic::of_path(base.strip(&path.get())));
+    let query = use_location().search;
+    let topic = memo(move || Topic::of_path(base.strip(&path.get())).filtered_by(&query.get()));
     let follower = Rc::new(Follower {
         live,
         topic,
@@ -130,6 +131,13 @@ impl Follower {
     fn clear_previous_page(&self, topic: &Topic) {
         self.clear_problem();
         self.live.state.update(|state| {
+            // The rows stay while the user types a filter.
+            if matches!(topic, Topic::Hosts { .. }) && state.host_content.is_some() {
+                return;
+            }
+            state.hosts.clear();
+            state.host_content = None;
+            state.host_outages.clear();
             let stays = match (topic, &state.cluster) {
                 (Topic::Cluster { name }, Some(view)) => view.is_of(name),
                 _ => false,

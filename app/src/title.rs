@@ -24,6 +24,8 @@ pub fn name_of_path(path: &str) -> Option<String> {
             words::readiness::READINESS.to_owned()
         }
         ("clusters", Some(rest)) => cluster_name(rest),
+        ("hosts", None) => words::HOSTS.to_owned(),
+        ("hosts", Some(name)) => decode(name),
         ("issues", None) => words::ISSUES.to_owned(),
         ("snapshots", None) => words::SNAPSHOTS.to_owned(),
         ("changes", None) => words::CHANGES.to_owned(),

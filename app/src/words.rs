@@ -24,6 +24,7 @@ pub mod figures;
 pub mod first_cluster;
 pub mod fleet;
 pub mod groups;
+pub mod hosts;
 pub mod issues;
 #[cfg(feature = "ssr")]
 pub mod login;
@@ -49,6 +50,7 @@ pub const PRODUCT: &str = "Quorate";
 pub const DESCRIPTION: &str = "One console for every Raft cluster.";
 
 pub const FLEET: &str = "Fleet";
+pub const HOSTS: &str = "Hosts";
 pub const ISSUES: &str = "Issues";
 pub const CHANGES: &str = "Changes";
 pub const GUIDE: &str = "Recovery guide";

@@ -4,6 +4,8 @@ export const PAGES: [path: string, heading: RegExp][] = [
   ["/clusters/demo", /demo/],
   ["/clusters/demo?member=node-2", /demo/],
   ["/clusters/demo/readiness", /Readiness of demo/],
+  ["/hosts", /Hosts/],
+  ["/hosts/127.0.0.1", /127\.0\.0\.1/],
   ["/issues", /Issues/],
   ["/changes", /Changes/],
   ["/snapshots", /Snapshots/],

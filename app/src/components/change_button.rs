@@ -4,7 +4,10 @@ use leptos::{prelude::*, task::spawn_local};
 use quorate_domain::permission::missing;
 use quorate_model::{ClusterName, Permission, Verb};
 
-use super::{DialogSubject, DialogTarget};
+use super::{
+    DialogSubject, DialogTarget,
+    open_menu::{Focus, close},
+};
 use crate::{
     api,
     base::cluster_path,
@@ -37,7 +40,7 @@ pub fn change_button_with_class(
 ) -> AnyView {
     let permission = match &subject {
         DialogSubject::Change(action) => Permission::Act(action.verb()),
-        DialogSubject::Maintenance(_) => Permission::Maintain,
+        DialogSubject::Maintenance(_) | DialogSubject::HostMaintenance(_) => Permission::Maintain,
         // The plan of an issue replaces a member.
         DialogSubject::Plan(_) => Permission::Act(Verb::Remove),
     };
@@ -63,6 +66,8 @@ pub fn change_button_with_class(
         if is_refused || is_loading.get_untracked() {
             return;
         }
+        // In a menu, the button disappears, and the dialog returns the focus to the menu's opener.
+        close(Focus::ToOpener);
         is_loading.set(true);
         let name = name.clone();
         let page = page.clone();

@@ -21,7 +21,7 @@ pub mod command;
 mod dialog_state;
 pub mod draft;
 mod fields;
-mod maintenance;
+pub mod maintenance;
 mod plan;
 mod preview_panel;
 pub mod progress;
@@ -83,7 +83,8 @@ part! {
     opened: fn opened / preload_opened (requested: DialogRequest, dialog: NodeRef<html::Dialog>, close: Callback<()>) {
         match requested {
             (view, DialogSubject::Change(action)) => view! { <Opened view action dialog close/> }.into_any(),
-            (view, DialogSubject::Maintenance(member)) => maintenance::opened(&view, member.as_ref(), dialog, close),
+            (view, DialogSubject::Maintenance(member)) => maintenance::opened(&view, maintenance::target_field(&view, member.as_ref()), dialog, close),
+            (view, DialogSubject::HostMaintenance(host)) => maintenance::opened(&view, maintenance::host_field(host), dialog, close),
             (view, DialogSubject::Plan(goal)) => plan::opened(&view, goal, dialog, close),
         }
     }

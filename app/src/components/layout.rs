@@ -143,6 +143,7 @@ fn parents(path: &str, cluster: Option<String>) -> Vec<(String, String)> {
         }
         ("plans", Some(name)) => vec![link("/", words::FLEET), (format!("/clusters/{name}"), name)],
         ("changes" | "plans", _) => vec![link("/changes", words::CHANGES)],
+        ("hosts", _) => vec![link("/hosts", words::HOSTS)],
         ("audit", _) => vec![link("/audit", words::AUDIT)],
         _ => Vec::new(),
     }

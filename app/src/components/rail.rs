@@ -36,6 +36,7 @@ pub fn Rail() -> impl IntoView {
             <nav class="rail-nav" aria-label=words::MAIN_NAVIGATION>
                 <ul>
                     <RailLink to="/" outline=FLEET_ICON label=words::FLEET count=fleet is_alert=no_alert/>
+                    <RailLink to="/hosts" outline=HOSTS_ICON label=words::HOSTS count=none is_alert=no_alert/>
                     <RailLink to="/issues" outline=ISSUES_ICON label=words::ISSUES count=issues is_alert has_warning/>
                     <RailLink to="/changes" outline=CHANGES_ICON label=words::CHANGES count=running is_alert=no_alert/>
                     <RailLink to="/snapshots" outline=SNAPSHOTS_ICON label=words::SNAPSHOTS count=none is_alert=no_alert/>
@@ -135,6 +136,7 @@ fn UserMenu(session: UserSession) -> impl IntoView {
 type Outline = &'static str;
 
 const FLEET_ICON: Outline = "M2.5 3h11v4h-11zM2.5 9h11v4h-11zM5 5h.01M5 11h.01";
+const HOSTS_ICON: Outline = "M2.5 3h11v7.5h-11zM8 10.5v3M5.5 13.5h5";
 const ISSUES_ICON: Outline = "M8 2.5 14 13H2zM8 6.5v3M8 11.2h.01";
 const CHANGES_ICON: Outline = "M2.5 5.5h10M10 3l2.5 2.5L10 8M13.5 10.5h-10M6 8l-2.5 2.5L6 13";
 const SNAPSHOTS_ICON: Outline = "M8 2.2a5.8 5.8 0 1 1 0 11.6A5.8 5.8 0 0 1 8 2.2zM8 5v3.2l2 1.2";

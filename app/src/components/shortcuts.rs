@@ -42,8 +42,13 @@ pub fn listen(open_palette: impl Fn(&str) + 'static) {
                 None => open_palette(""),
             },
             "g" => sequence_ends.set(event.time_stamp() + SEQUENCE_MS),
-            "f" if follows_g => {
-                if let Some(link) = find(".rail-brand") {
+            "f" | "h" if follows_g => {
+                let selector = if key == "f" {
+                    ".rail-brand"
+                } else {
+                    ".rail-link[href$='/hosts']"
+                };
+                if let Some(link) = find(selector) {
                     link.unchecked_ref::<HtmlElement>().click();
                 }
             }

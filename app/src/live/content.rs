@@ -34,6 +34,9 @@ pub async fn initial_state(
         Topic::Fleet | Topic::Issues | Topic::Change { .. } | Topic::Plan { .. } => {
             control.monitor.refresh(operator, None).await
         }
+        Topic::Hosts { .. } | Topic::Host { .. } => {
+            super::hosts::prepare(control, operator, topic).await
+        }
         Topic::Changes | Topic::Rail => {}
     }
     let mut state = page_state(control, operator, topic).await?;
@@ -63,7 +66,10 @@ pub async fn page_state(
             state.readiness = rows.iter().filter_map(|row| readiness(&row.name)).collect();
             state.events = activity::digest(&control.monitor.events(operator, None, 12).await?);
         }
+        Topic::Hosts { filter } => state = super::hosts::list(control, operator, filter),
+        Topic::Host { name } => state = super::hosts::page(control, operator, name).await?,
         Topic::Issues => {
+            state.host_outages = control.monitor.host_outages(operator);
             let rows = control.monitor.rows(operator);
             state.fleet = rows.iter().map(|row| issues_row(row)).collect();
         }
@@ -133,7 +139,7 @@ pub async fn page_state(
     Ok(state)
 }
 
-fn json<T: Serialize>(list: &[T]) -> Vec<Value> {
+pub(super) fn json<T: Serialize>(list: &[T]) -> Vec<Value> {
     list.iter()
         .filter_map(|element| serde_json::to_value(element).ok())
         .collect()
@@ -249,11 +255,17 @@ async fn navigation(control: &Control, operator: &Operator) -> Navigation {
     let rows = control.monitor.rows(operator);
     let console = control.monitor.console_issues(operator);
     let of_clusters: usize = rows.iter().map(|row| row.issues.len()).sum();
+    // Merging copies all issues, so it is done only during an outage.
+    let count = if control.monitor.host_outages(operator).is_empty() {
+        of_clusters + console.len()
+    } else {
+        control.monitor.issues(operator).len()
+    };
     let issues = rows.iter().flat_map(|row| &row.issues).chain(&console);
     let worst = issues.map(|issue| issue.severity).max();
     Navigation {
         clusters: rows.len(),
-        issues: of_clusters + console.len(),
+        issues: count,
         is_alert: worst == Some(Severity::Critical),
         has_warning: worst == Some(Severity::Warning),
         running_changes: open_work(control, operator),
@@ -277,7 +289,7 @@ fn chart_points(lags: &[u64]) -> Vec<u64> {
 }
 
 /// A cluster without what its row does not show: there may be hundreds.
-fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
+pub(super) fn list_row(cluster: &ClusterSummary) -> ClusterSummary {
     let mut row = cluster.clone();
     row.age_ms = None;
     row.lag_history = chart_points(&row.lag_history);

@@ -3,6 +3,7 @@
 
 use leptos::prelude::*;
 use quorate_domain::{
+    host_outage::{members_of, merge},
     job::{LikelyJob, likely_job},
     text::first_sentence,
     view::issues_by_severity,
@@ -10,7 +11,7 @@ use quorate_domain::{
 use quorate_model::{ClusterName, ClusterSummary, Goal, Issue, Permission, Severity};
 
 use crate::{
-    base::{cluster_path, path},
+    base::{cluster_path, host_path, path},
     components::{
         DialogSubject,
         change_button::change_button_with_class,
@@ -23,7 +24,7 @@ use crate::{
         unbroken::prose,
     },
     live::{PageState, ended_emergency_notice, use_live},
-    pages::fleet::no_cluster,
+    pages::{fleet::no_cluster, hosts::replace_path},
     reactive::{memo, reactive_view},
     session::use_session,
     words::{self as common, fleet::tolerance, issues as words},
@@ -35,7 +36,7 @@ pub fn IssuesPage() -> impl IntoView {
     let over = ended_emergency_notice();
     let issues = memo(move || {
         live.state
-            .with(|state| issues(&state.fleet, &state.navigation.console))
+            .with(|state| issues(&state.fleet, &state.navigation.console, &state.host_outages))
     });
     let clusters = memo(move || live.state.with(|state| state.navigation.clusters));
     let loading = memo(move || live.state.with(PageState::is_fleet_loading));
@@ -68,15 +69,16 @@ pub fn IssuesPage() -> impl IntoView {
     }
 }
 
-/// An issue with its cluster; without one it is about Quorate itself.
+/// An issue with its cluster; without one it is about a host or Quorate itself.
 #[derive(Clone, PartialEq)]
 struct IssueRow {
     cluster: Option<ClusterSummary>,
     issue: Issue,
 }
 
-fn issues(fleet: &[ClusterSummary], console: &[Issue]) -> Vec<IssueRow> {
-    issues_by_severity(fleet, console)
+fn issues(fleet: &[ClusterSummary], console: &[Issue], outages: &[Issue]) -> Vec<IssueRow> {
+    // The server sends only the outages that the user may see.
+    merge(issues_by_severity(fleet, console), outages, |_| true)
         .into_iter()
         .map(|(name, issue)| {
             let cluster = fleet
@@ -96,9 +98,13 @@ fn summary(issues: &[IssueRow]) -> (String, String) {
         .iter()
         .filter_map(|row| Some(row.cluster.as_ref()?.name.as_str()))
         .collect();
+    let on_hosts = issues.iter().flat_map(|row| members_of(&row.issue));
+    affected.extend(on_hosts.map(|member| member.cluster.as_str()));
     affected.sort_unstable();
     affected.dedup();
-    let in_quorate = issues.iter().any(|row| row.cluster.is_none());
+    let in_quorate = issues
+        .iter()
+        .any(|row| row.cluster.is_none() && row.issue.host.is_none());
     let severities = issues.iter().map(|row| row.issue.severity);
     let critical = severities
         .filter(|severity| *severity == Severity::Critical)
@@ -156,6 +162,7 @@ fn item(IssueRow { cluster, issue }: &IssueRow, is_first: bool) -> AnyView {
     });
     let place = match cluster {
         Some(cluster) => cluster_link(&cluster.name),
+        None if issue.host.is_some() => common::hosts::clusters(members_of(issue)).into_any(),
         None => words::QUORATE_ITSELF.into_any(),
     };
     let tone = Tone::of_severity(issue.severity);
@@ -175,7 +182,7 @@ fn item(IssueRow { cluster, issue }: &IssueRow, is_first: bool) -> AnyView {
             </div>
             <div class="issue-row-actions">
                 {cluster.as_ref().and_then(|cluster| fix(cluster, issue, member.as_deref(), is_first))}
-                {open(cluster.as_ref())}
+                {host_links(issue).or_else(|| open(cluster.as_ref()))}
             </div>
         </li>
     }
@@ -223,6 +230,14 @@ fn fix(
         label,
         class,
     ))
+}
+
+/// For the issue of a host: its page, and its replacement if the issue advises one.
+fn host_links(issue: &Issue) -> Option<AnyView> {
+    let name = &issue.host.as_ref()?.name;
+    let is_replaceable = issue.next_steps.iter().any(|step| step.command.is_some());
+    let replace = is_replaceable.then(|| view! { <a class="button button-small" href=replace_path(name)>{common::hosts::REPLACE_HOST}</a> });
+    Some(view! { {replace} <a class="button button-small" href=host_path(name)>{common::hosts::OPEN_HOST}</a> }.into_any())
 }
 
 /// A link to the page with the details.
@@ -276,7 +291,7 @@ mod tests {
 
     #[test]
     fn issue_of_quorate_links_to_audit_log_if_permitted() {
-        let issues = issues(&[], &[own()]);
+        let issues = issues(&[], &[own()], &[]);
         let auditor = page(AccessRole::Auditor, &issues);
         for expected in [
             "The copy to &lt;siem&gt; is behind.",
@@ -296,7 +311,7 @@ mod tests {
         let mut issue = own();
         issue.next_steps = vec![NextStep::change("Compact it.", Action::Compact)];
         cluster.issues = vec![issue];
-        let issues = issues(&[cluster], &[]);
+        let issues = issues(&[cluster], &[], &[]);
         let admin = page(AccessRole::Admin, &issues);
         assert_eq!(admin.matches("button-primary").count(), 1, "{admin}");
         assert!(admin.contains(">Compact</button>"), "{admin}");
@@ -315,7 +330,7 @@ mod tests {
             cluster.issues = Vec::new();
         }
         fleet[0].issues = vec![first];
-        let all = issues(&fleet, &[own()]);
+        let all = issues(&fleet, &[own()], &[]);
         assert_eq!(all.len(), 2);
         assert!(all[0].cluster.is_none(), "the more urgent one first");
         let (text, critical) = summary(&all);

@@ -4,9 +4,19 @@
 use leptos::prelude::*;
 
 use super::{
-    access::AccessPage, activity::ActivityPage, audit::AuditPage, audit_entry::AuditEntryPage,
-    change::ChangePage, changes::ChangesPage, fleet::FleetPage, groups::GroupsPage,
-    issues::IssuesPage, plan::PlanPage, readiness::ReadinessPage, sign_in::SignInPage,
+    access::AccessPage,
+    activity::ActivityPage,
+    audit::AuditPage,
+    audit_entry::AuditEntryPage,
+    change::ChangePage,
+    changes::ChangesPage,
+    fleet::FleetPage,
+    groups::GroupsPage,
+    hosts::{HostPage, HostsPage},
+    issues::IssuesPage,
+    plan::PlanPage,
+    readiness::ReadinessPage,
+    sign_in::SignInPage,
     snapshots::SnapshotsPage,
 };
 use crate::{
@@ -61,6 +71,18 @@ part! {
 }
 
 part! {
+    hosts: pub fn hosts / preload_hosts () {
+        view! { <HostsPage/> }.into_any()
+    }
+}
+
+part! {
+    hosts: pub fn host / preload_host () {
+        view! { <HostPage/> }.into_any()
+    }
+}
+
+part! {
     access: pub fn access / preload_access () {
         view! { <AccessPage/> }.into_any()
     }
@@ -86,6 +108,10 @@ pub async fn load(path: &str, query: &str) -> Result<(), PartNotLoaded> {
     match path.trim_matches('/').split('/').next().unwrap_or_default() {
         "" | "issues" | "snapshots" => preload_overview().await?,
         "changes" | "plans" | "activity" | "audit" => preload_record().await?,
+        "hosts" => {
+            preload_hosts().await?;
+            preload_host().await?;
+        }
         "access" => preload_access().await?,
         "clusters" if crate::title::readiness_cluster(path).is_some() => preload_overview().await?,
         "clusters" if path.trim_end_matches('/').ends_with("/groups") => {

@@ -68,7 +68,14 @@ fn content(overview: &ReadinessOverview, ring: AnyView) -> AnyView {
         .map(|item| line(overview, item))
         .collect();
     let installations = overview.installations.as_deref();
-    let installation = installations.map(|all| installation(name, all));
+    let installation = installations.map(|all| {
+        installation_panel(
+            "installation".to_owned(),
+            words::INSTALLATION.to_owned(),
+            name,
+            all,
+        )
+    });
     view! {
         <header class="head cluster-head">
             {ring}
@@ -149,7 +156,13 @@ fn command(step: &NextStep, label: &'static str) -> Option<AnyView> {
     })
 }
 
-fn installation(cluster: &str, all: &[Installation]) -> AnyView {
+/// Also on the page of a host.
+pub fn installation_panel(
+    id: String,
+    title: String,
+    cluster: &str,
+    all: &[Installation],
+) -> AnyView {
     let now = use_live().now;
     let oldest = all.iter().filter_map(|found| found.saved_at).min();
     let age = oldest.map(|at| {
@@ -166,7 +179,7 @@ fn installation(cluster: &str, all: &[Installation]) -> AnyView {
     };
     let command = words::inspect_command(cluster);
     view! {
-        <Panel id="installation" title=words::INSTALLATION aside>
+        <Panel id title aside>
             <div class="panel-body">{facts} <Command command label=words::INSPECT_COMMAND/></div>
         </Panel>
     }

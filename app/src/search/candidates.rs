@@ -1,13 +1,15 @@
 //! Everything that the palette can list. The actions are those of a cluster's page.
 
+use std::collections::BTreeMap;
+
 use quorate_domain::{permission, text};
 use quorate_model::{
-    ActionVerdict, ClusterName, ClusterView, Goal, Grant, Level, MemberId, MemberView, Permission,
-    Verb,
+    ActionVerdict, ClusterName, ClusterView, Goal, Grant, Level, MemberId, MemberView, PeerAddress,
+    Permission, Verb,
 };
 
 use crate::{
-    base::{cluster_path, path, readiness_path, recovery_path, with_query},
+    base::{cluster_path, host_path, path, readiness_path, recovery_path, with_query},
     components::DialogSubject,
     pages::cluster::{action_button::action, menu::goals},
     palette_entry::{PaletteDestination, PaletteEntry},
@@ -24,6 +26,7 @@ pub enum Category {
     Section,
     Cluster,
     Member,
+    Host,
     ClusterAction,
     MemberAction,
     Setting,
@@ -47,6 +50,7 @@ impl SearchCandidate {
         let kind = match category {
             Category::Page | Category::Section => words::PAGE,
             Category::Cluster => words::CLUSTER,
+            Category::Host => words::HOST,
             Category::Member => words::MEMBER,
             Category::ClusterAction | Category::MemberAction | Category::Setting => words::ACTION,
         };
@@ -83,6 +87,7 @@ pub fn all(grants: &[Grant], views: &[ClusterView]) -> Vec<SearchCandidate> {
             ..candidate
         }));
     }
+    all.extend(machines(views));
     all.extend(Theme::ALL.map(|theme| {
         let (label, keywords) = words::theme(theme);
         let destination = PaletteDestination::Theme(theme);
@@ -99,11 +104,33 @@ pub fn all(grants: &[Grant], views: &[ClusterView]) -> Vec<SearchCandidate> {
     all
 }
 
+/// The hosts of the members, each once.
+fn machines(views: &[ClusterView]) -> Vec<SearchCandidate> {
+    let mut hosts = BTreeMap::new();
+    for member in views.iter().flat_map(|view| &view.members) {
+        let address = PeerAddress::host_of(&member.address);
+        let name = member.host_names.first().map_or(address, String::as_str);
+        hosts.insert(name, format!("host reboot {}", member.host_names.join(" ")));
+    }
+    hosts
+        .into_iter()
+        .map(|(name, keywords)| {
+            SearchCandidate::new(
+                Category::Host,
+                name,
+                &keywords,
+                PaletteDestination::Page(host_path(name)),
+            )
+        })
+        .collect()
+}
+
 fn pages(grants: &[Grant]) -> Vec<SearchCandidate> {
     use Category::{Page, Section};
     use Permission::{Administer, ReadAudit};
     let pages = [
         (Page, "/", words::FLEET, None),
+        (Page, "/hosts", words::HOSTS, None),
         (Page, "/issues", words::ISSUES, None),
         (Page, "/changes", words::CHANGES, None),
         (Page, "/snapshots", words::SNAPSHOTS, None),

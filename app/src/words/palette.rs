@@ -23,10 +23,11 @@ pub fn found(count: usize, has_more: bool) -> String {
 pub const SHORTCUTS: &str = "Keyboard shortcuts";
 pub const SHORTCUTS_HINT: &str = "You can switch them off in the menu under your name.";
 /// Alternative keys, and what they do.
-pub const KEYS: [(&[&str], &str); 6] = [
+pub const KEYS: [(&[&str], &str); 7] = [
     (&[KEY, "Cmd K"], TITLE),
     (&["/"], "Filter this page"),
     (&["g f"], "Go to the fleet"),
+    (&["g h"], "Go to the hosts"),
     (&["j", "k"], "Next or previous row"),
     (&["Enter"], "Open the row"),
     (&["?"], "Show this list"),

@@ -7,9 +7,11 @@ use crate::theme::Theme;
 pub const PAGE: &str = "Page";
 pub const CLUSTER: &str = "Cluster";
 pub const MEMBER: &str = "Member";
+pub const HOST: &str = "Host";
 pub const ACTION: &str = "Action";
 
 pub const FLEET: (&str, &str) = (super::FLEET, "clusters home overview");
+pub const HOSTS: (&str, &str) = (super::HOSTS, "machines servers reboot");
 pub const ISSUES: (&str, &str) = (super::ISSUES, "problems alerts warnings");
 pub const CHANGES: (&str, &str) = (super::CHANGES, "plans approvals");
 pub const SNAPSHOTS: (&str, &str) = (super::SNAPSHOTS, "backups schedules");

@@ -81,7 +81,7 @@ async fn render(console: &Console, visitor: &Visitor, request: Request) -> Respo
         &console.control,
         visitor.0.as_ref(),
         &console.base,
-        request.uri().path(),
+        request.uri(),
         request.headers(),
     )
     .await;

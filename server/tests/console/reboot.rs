@@ -2,6 +2,7 @@
 
 use std::{fs, path::PathBuf};
 
+use quorate_domain::text::hosts::filled_command;
 use quorate_model::AccessRole;
 use quorate_test_base::wait;
 use quorate_test_console::console::Running;
@@ -205,4 +206,24 @@ async fn host_that_only_the_server_names_needs_a_person() {
     keyboard.write_all(b"\x03").await.unwrap();
     assert!(exits_with(1, asking).await.contains("repeat this command"));
     assert_eq!(hosts.ctl.open_maintenance().await[0]["state"], "active");
+}
+
+/// The command that the page of this host shows.
+async fn command_of_page(console: &Running, host: &str) -> String {
+    let operator = console.control.access.command_line_operator();
+    console.control.monitor.refresh(&operator, None).await;
+    let row = console.control.maintenance.host(&operator, host).unwrap();
+    filled_command(&row.reboot.unwrap(), "", "new kernel")
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn command_of_the_page_reboots_the_host() {
+    let hosts = Hosts::start().await;
+    let command = command_of_page(&hosts.console, "10.0.0.2").await;
+    let running = hosts
+        .ctl
+        .spawn_with(&hosts.variables(), &format!("{command} --yes"));
+    hosts.boot(2).await;
+    exits_with(0, running).await;
+    assert_eq!(hosts.lines("log"), ["reboot 2"]);
 }

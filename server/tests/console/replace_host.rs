@@ -1,6 +1,7 @@
 //! `quorate ctl replace --host` on two simulated clusters that share their hosts.
 
 use quorate_control::ClusterSetup;
+use quorate_domain::text::hosts::filled_command;
 use quorate_model::{HostAliases, Registration};
 use quorate_simulated::SimulatedCluster;
 use quorate_test_base::wait;
@@ -95,4 +96,32 @@ async fn any_refusal_starts_no_plan() {
         assert!(printed.contains(cause), "{printed}");
     }
     assert_eq!(count_plans(&ctl).await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn command_of_the_issue_replaces_a_dead_host() {
+    let other = SimulatedCluster::healthy(3, 1);
+    let (console, ctl) = start(&other, true).await;
+    for cluster in [&console.cluster, &other] {
+        cluster.kill("n3");
+        cluster.hide("n3");
+        cluster.spare("n5");
+    }
+    let printed = wait::for_some("the host is an issue", wait::DEFAULT, async || {
+        Some(ctl.expect(0, "hosts").await)
+            .filter(|printed| printed.contains("Host db-3 is unreachable."))
+    })
+    .await;
+    let command = printed
+        .lines()
+        .map(str::trim)
+        .find(|line| line.starts_with("quorate ctl replace"));
+    let command = filled_command(command.unwrap(), "10.0.0.5", "broken board");
+    let printed = ctl.expect(0, &format!("{command} --yes")).await;
+    assert!(printed.contains("Replace n3 in two"), "{printed}");
+    let hosts = ctl.expect(0, "hosts").await;
+    assert!(
+        hosts.contains("sim/n5, two/n5") && !hosts.contains("db-3"),
+        "{hosts}"
+    );
 }

@@ -31,6 +31,8 @@ const REFRESH_EVERY_MS: i64 = 2_000;
 /// How long "Start when safe" waits for its turn.
 const WAIT_MS: u64 = 3_600_000;
 
+/// The field "What to stop", and its value.
+type TargetField = (AnyView, Memo<Option<MaintenanceTarget>>);
 type StopQuery = (MaintenanceTarget, Expect);
 type StopResult = Result<StopPreview, RequestFailure>;
 
@@ -112,10 +114,10 @@ impl MaintenanceDialog {
     }
 }
 
-/// One opening of the dialog, with `member` selected.
-pub fn opened(
+/// One opening of the dialog.
+pub(super) fn opened(
     view: &ClusterView,
-    member: Option<&MemberId>,
+    (choice, target): TargetField,
     dialog: NodeRef<html::Dialog>,
     close: Callback<()>,
 ) -> AnyView {
@@ -124,7 +126,6 @@ pub fn opened(
         let session = session.as_ref();
         session.is_some_and(|session| session.allows_on(permission, &view.name, &view.tags))
     };
-    let (choice, target) = target_field(view, member);
     let chosen = RwSignal::new(Expect::Nothing.as_str().to_owned());
     let work = expect_field(&Expect::ALL, chosen);
     let expect = memo(move || Expect::parse(&chosen.get()).unwrap_or(Expect::Nothing));
@@ -200,15 +201,21 @@ fn targets(view: &ClusterView) -> Vec<(MaintenanceTarget, String)> {
     targets
 }
 
-fn target_field(
-    view: &ClusterView,
-    member: Option<&MemberId>,
-) -> (AnyView, Memo<Option<MaintenanceTarget>>) {
+pub(super) fn host_field(host: String) -> TargetField {
+    let label = words::host(&host);
+    choice_of(vec![(MaintenanceTarget::Host { host }, label)], 0)
+}
+
+/// With `member` selected.
+pub(super) fn target_field(view: &ClusterView, member: Option<&MemberId>) -> TargetField {
     let first = members(view)
         .iter()
         .position(|choice| Some(choice.id) == member);
-    let chosen = RwSignal::new(first.unwrap_or_default().to_string());
-    let targets = targets(view);
+    choice_of(targets(view), first.unwrap_or_default())
+}
+
+fn choice_of(targets: Vec<(MaintenanceTarget, String)>, first: usize) -> TargetField {
+    let chosen = RwSignal::new(first.to_string());
     let options = targets.iter().enumerate();
     let options = options
         .map(|(at, (_, label))| (at.to_string(), label.clone()))
@@ -285,7 +292,7 @@ fn answer_view(answer: Option<&StopResult>) -> AnyView {
         ),
     };
     let (first, rest) = first_sentence(&sentence);
-    let rows: Vec<AnyView> = preview.clusters.iter().map(row).collect();
+    let rows: Vec<AnyView> = preview.clusters.iter().map(verdict_row).collect();
     view! {
         <div role="status"><Banner tone fact=first consequence=rest/></div>
         <ul class="panel" aria-label=words::CLUSTERS>{rows}</ul>
@@ -293,7 +300,8 @@ fn answer_view(answer: Option<&StopResult>) -> AnyView {
     .into_any()
 }
 
-fn row(verdict: &StopVerdict) -> AnyView {
+/// What a stop means for one cluster.
+pub fn verdict_row(verdict: &StopVerdict) -> AnyView {
     let (tone, text) = match (verdict.ready, verdict.is_final) {
         (true, _) => (Tone::Ok, words::READY),
         (false, false) => (Tone::Bad, words::NOT_NOW),

@@ -25,18 +25,36 @@ part! {
 
 /// What the forms depend on.
 #[derive(Clone, Default, PartialEq)]
-struct Access {
-    /// The cluster's page, which the forms return to.
-    place: String,
-    can_end: bool,
-    can_force: bool,
+pub struct MaintenanceAccess {
+    /// The page that the forms return to: `cluster` or `host`, and its name.
+    pub place: (&'static str, String),
+    pub can_end: bool,
+    pub can_force: bool,
 }
 
 /// With `is_banner`, the most urgent one is the banner. The others have one line each.
 #[component]
 pub fn OpenMaintenance(cluster: LiveCluster, is_banner: Memo<bool>) -> impl IntoView {
-    let state = use_live().state;
     let session = use_session();
+    let access = memo(move || {
+        cluster.read(|view: &ClusterView| {
+            let may = |permission: Permission| {
+                let session = session.as_ref();
+                session.is_some_and(|session| session.allows_on(permission, &view.name, &view.tags))
+            };
+            MaintenanceAccess {
+                place: ("cluster", view.place()),
+                can_end: may(Permission::Maintain),
+                can_force: may(Permission::ForceMaintenance),
+            }
+        })
+    });
+    maintenance_notices(access, is_banner)
+}
+
+/// The open maintenance in the live state, also for the page of a host.
+pub fn maintenance_notices(access: Memo<MaintenanceAccess>, is_banner: Memo<bool>) -> AnyView {
+    let state = use_live().state;
     let query = use_query_map();
     let open = memo(move || {
         let mut open = state.with(|state| parsed::<Maintenance>(&state.maintenance));
@@ -48,19 +66,6 @@ pub fn OpenMaintenance(cluster: LiveCluster, is_banner: Memo<bool>) -> impl Into
             )
         });
         open
-    });
-    let access = memo(move || {
-        cluster.read(|view: &ClusterView| {
-            let may = |permission: Permission| {
-                let session = session.as_ref();
-                session.is_some_and(|session| session.allows_on(permission, &view.name, &view.tags))
-            };
-            Access {
-                place: view.place(),
-                can_end: may(Permission::Maintain),
-                can_force: may(Permission::ForceMaintenance),
-            }
-        })
     });
     let problem = reactive_view(move || {
         let text = query
@@ -84,7 +89,7 @@ pub fn OpenMaintenance(cluster: LiveCluster, is_banner: Memo<bool>) -> impl Into
     .into_any()
 }
 
-fn notice(maintenance: &Maintenance, access: &Access, is_banner: bool) -> AnyView {
+fn notice(maintenance: &Maintenance, access: &MaintenanceAccess, is_banner: bool) -> AnyView {
     let tone = Tone::of_maintenance(maintenance.state);
     let fact = words::headline(maintenance);
     let texts = maintenance.waiting_for.iter().chain(&maintenance.warnings);
@@ -122,7 +127,7 @@ fn notice(maintenance: &Maintenance, access: &Access, is_banner: bool) -> AnyVie
 }
 
 /// The usual way to end it, and the one by force.
-fn buttons(maintenance: &Maintenance, access: &Access) -> [Option<AnyView>; 2] {
+fn buttons(maintenance: &Maintenance, access: &MaintenanceAccess) -> [Option<AnyView>; 2] {
     let button = |value: &'static str, label: &'static str| {
         view! { <button class="button" type="submit" name="how" value=value>{label}</button> }
             .into_any()
@@ -143,12 +148,12 @@ fn buttons(maintenance: &Maintenance, access: &Access) -> [Option<AnyView>; 2] {
     [confirm, force]
 }
 
-fn form(maintenance: &Maintenance, access: &Access, button: AnyView) -> AnyView {
+fn form(maintenance: &Maintenance, access: &MaintenanceAccess, button: AnyView) -> AnyView {
     let action = path(&format!("/maintenance/{}/end", segment(&maintenance.id)));
-    let place = access.place.clone();
+    let (field, place) = access.place.clone();
     view! {
         <form class="head-actions" method="post" action=action>
-            <input type="hidden" name="cluster" value=place/>
+            <input type="hidden" name=field value=place/>
             {button}
         </form>
     }

@@ -277,7 +277,7 @@ fn names(fleet: &[ClusterSummary]) -> Vec<String> {
 }
 
 /// `names` in the order of `current`; names that are not in `current` come last, in their own order.
-fn in_order_of(current: &[String], names: &[String]) -> Vec<String> {
+pub fn in_order_of(current: &[String], names: &[String]) -> Vec<String> {
     let (known, wanted): (BTreeSet<_>, BTreeSet<_>) =
         (current.iter().collect(), names.iter().collect());
     let existing = current.iter().filter(|name| wanted.contains(name));

@@ -96,3 +96,64 @@ impl ReportedHosts {
         issues
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use quorate_model::{HostedMember, IssueCode, IssueHost, Severity, Statement};
+
+    use super::*;
+
+    #[test]
+    fn member_that_stays_away_gets_its_own_issue() {
+        let start = Timestamp::default();
+        let issue = |code| {
+            Issue::new(
+                code,
+                Some("n2".into()),
+                start,
+                Severity::Warning,
+                Statement::new("", Vec::new()),
+            )
+        };
+        let members = ["a", "b"].map(|cluster| HostedMember {
+            cluster: cluster.into(),
+            id: "n2".into(),
+            name: String::new(),
+            role: None,
+        });
+        let host = IssueHost {
+            name: "db-2".to_owned(),
+            members: members.into(),
+        };
+        let open = [NotifiedIssue {
+            id: "1".to_owned(),
+            cluster: None,
+            issue: Issue {
+                host: Some(Box::new(host)),
+                member: None,
+                ..issue(IssueCode::HostDown)
+            },
+            ended_at: None,
+            is_resolved: false,
+        }];
+        let mut reported = ReportedHosts::default();
+        for (after_ms, expected) in [
+            (0, IssueCode::HostDown),
+            (RETURN_WITHIN_MS - 1, IssueCode::HostDown),
+            (RETURN_WITHIN_MS, IssueCode::MemberUnreachable),
+        ] {
+            let silent = vec![(Some("b".into()), issue(IssueCode::MemberUnreachable))];
+            let merged = reported.merge(
+                silent,
+                &CurrentHosts::default(),
+                &open,
+                |_| true,
+                start.plus_ms(after_ms),
+            );
+            assert_eq!(
+                Vec::from_iter(merged.iter().map(|(_, issue)| issue.code)),
+                [expected]
+            );
+        }
+    }
+}

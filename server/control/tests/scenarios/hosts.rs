@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// `green` has the three hosts of `blue`, and a fourth one with its learner.
-async fn shared_hosts() -> (Fixture, SimulatedCluster) {
+pub async fn shared_hosts() -> (Fixture, SimulatedCluster) {
     let green = SimulatedCluster::healthy(3, 1);
     let fixture = Fixture::with(SimulatedCluster::healthy(3, 0), |first| {
         let mut other = settings(&first.data_dir, &green).clusters;
@@ -27,7 +27,7 @@ async fn shared_hosts() -> (Fixture, SimulatedCluster) {
     (plans::with_account(fixture.await).await, green)
 }
 
-fn admin_of(cluster: &str) -> Operator {
+pub fn admin_of(cluster: &str) -> Operator {
     granted(
         "mia",
         vec![Grant {

@@ -23,6 +23,7 @@ mod audit_signed;
 mod change_requests;
 mod changes;
 mod fixture;
+mod host_outages;
 mod hosts;
 mod installations;
 mod maintenance;

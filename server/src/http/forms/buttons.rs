@@ -101,7 +101,11 @@ pub async fn decide_plan(
 pub struct EndForm {
     how: EndButton,
     /// The page of the form: a cluster, or `cluster/group`.
+    #[serde(default)]
     cluster: String,
+    /// Or a host.
+    #[serde(default)]
+    host: String,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Deserialize)]
@@ -123,6 +127,7 @@ pub async fn end_maintenance(
         return Ok(back_with_error(&console, "/changes", "malformed", ""));
     };
     let page = match split_group_name(&form.cluster) {
+        ("", _) => format!("/hosts/{}", segment(&form.host)),
         (cluster, None) => format!("/clusters/{}", segment(cluster)),
         (cluster, Some(group)) => {
             format!("/clusters/{}/groups/{}", segment(cluster), segment(group))

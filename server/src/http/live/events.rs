@@ -192,6 +192,20 @@ impl OpenPage {
                 .iter()
                 .filter_map(|name| view(name, Attention::Row))
                 .collect(),
+            (Topic::Host { name }, _) => {
+                let host = console.control.maintenance.host(operator, name);
+                let members = host.into_iter().flat_map(|host| host.summary.members);
+                members
+                    .filter_map(|member| view(member.cluster.as_str(), Attention::Row))
+                    .collect()
+            }
+            (Topic::Hosts { filter }, _) => {
+                let hosts = console.control.maintenance.host_list(operator, filter).rows;
+                let members = hosts.into_iter().flat_map(|host| host.summary.members);
+                members
+                    .filter_map(|member| view(member.cluster.as_str(), Attention::Row))
+                    .collect()
+            }
             (Topic::Fleet | Topic::Issues, _) => monitor
                 .rows(operator)
                 .into_iter()

@@ -183,6 +183,7 @@ fn keywords(view: &ClusterView) -> String {
     for member in &view.members {
         words.extend([member.name.as_str(), member.address.as_str()]);
         words.extend(member.api_address.as_deref());
+        words.extend(member.host_names.iter().map(String::as_str));
         // So that "promote" finds the few clusters that have a learner.
         for verdict in &member.actions {
             words.push(verdict.action.as_str());
