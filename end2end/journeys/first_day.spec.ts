@@ -19,7 +19,7 @@ test("from the empty Snapshots page to the preview of a restore", { tag: "@full"
   const PATH = [dirname(quorate()), process.env.PATH].join(delimiter);
   execFileSync("sh", ["-c", command], { env: { ...process.env, ...environment, PATH }, timeout: 60_000 });
   await page.reload();
-  await expect(page.getByRole("region", { name: "keys", exact: true })).toContainText("Active");
+  await expect(page.getByRole("region", { name: "keys-every-6h" })).toContainText("Active");
   await expect(advice).toBeHidden();
   await checkScreens(page, "snapshots-first");
 

@@ -1,4 +1,4 @@
-// The panel of a member of a real etcd: healthy, dead and back again.
+// The panel of a member of real clusters: healthy, dead and back again.
 
 import { expect, test } from "../console/fixtures.ts";
 import { checkScreens } from "../console/screens.ts";
@@ -14,7 +14,7 @@ test("the panel works by keyboard, by URL and without scripts", async ({ demo, s
   for (const isReloaded of [false, true]) {
     await opener.press("Enter");
     await expect(page).toHaveURL(/\?member=node-2$/);
-    await expect(panel.getByRole("img", { name: /^Lag in the last 15 minutes/ })).toBeVisible();
+    await expect(panel.getByRole("img", { name: /^Lag in the last \d+ min/ })).toBeVisible();
     if (isReloaded) await page.reload();
     await expect(close).toBeFocused();
 
@@ -46,7 +46,7 @@ test("the panel works by keyboard, by URL and without scripts", async ({ demo, s
   await expect(close).toBeFocused();
   const still = await signedIn(demo, { javaScriptEnabled: false, viewport: { width: 390, height: 844 } });
   await still.goto(page.url());
-  await expect(still.getByRole("img", { name: /^Lag in the last 15 minutes/ })).toBeVisible();
+  await expect(still.getByRole("img", { name: /^Lag in the last \d+ min/ })).toBeVisible();
   expect(await still.getByRole("dialog").boundingBox()).toEqual({ x: 0, y: 0, width: 390, height: 844 });
   await still.getByRole("dialog").getByRole("link", { name: "127.0.0.1" }).click();
   await expect(still.getByRole("main")).toContainText("node-2");
@@ -74,7 +74,8 @@ test("the panel charts a member, and explains its death", { tag: "@full" }, asyn
   await expect(panel).toContainText("Why it does not count as a voter");
   await expect(panel.getByRole("img", { name: /^Lag .* no data now/ })).toBeVisible();
   await expect(panel.getByRole("listitem").filter({ hasText: `${name} is unreachable` })).toBeVisible();
-  await expect(panel.getByRole("button").first()).toHaveText("Replace");
+  await expect(panel.getByRole("button").first()).toHaveText("Replace…");
+  await expect(panel).toContainText(/Version\s*etcd 3/);
   await checkScreens(page, "member-dead");
 
   await etcd.service("start", name);

@@ -79,7 +79,7 @@ test("shortcuts are listed, work, and can be switched off", async ({ demo, signe
   const { dialog } = paletteOf(page);
 
   await page.keyboard.press("?");
-  await expect(dialog.locator("kbd")).toHaveText(["Ctrl K", "Cmd K", "/", "g f", "j", "k", "Enter", "?"]);
+  await expect(dialog.locator("kbd")).toHaveText(["Ctrl K", "Cmd K", "/", "g f", "g h", "j", "k", "Enter", "?"]);
   await page.keyboard.press("Escape");
   await expect(dialog).toBeHidden();
   // The closed dialog's field keeps the focus until the next frame, and would swallow a key.

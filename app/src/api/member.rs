@@ -12,6 +12,8 @@ use super::RequestFailure;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShownMember {
     pub charts: Vec<MemberChart>,
+    /// As last reported, like the end of its certificate.
+    pub version: Option<String>,
     pub certificate_expires: Option<Timestamp>,
     /// Newest first.
     pub activity: Vec<ActivityItem>,
@@ -25,6 +27,9 @@ pub struct MemberChart {
     pub peak: String,
     /// The text alternative.
     pub description: String,
+    /// The label at the start of the time axis.
+    pub start: String,
+    pub view_box: String,
     /// SVG paths.
     pub line: String,
     pub area: String,
@@ -51,8 +56,9 @@ pub async fn read(place: String, id: MemberId) -> Result<ShownMember, RequestFai
         item.title = without_cluster(&item.title, &place).to_owned();
     }
     Ok(ShownMember {
-        charts: details.series.iter().map(chart::draw).collect(),
-        certificate_expires: details.certificate_expires,
+        charts: chart::draw_all(&details.series),
+        version: details.last_known.version,
+        certificate_expires: details.last_known.certificate_expires,
         activity: details.activity,
     })
 }

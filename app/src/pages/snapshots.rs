@@ -59,7 +59,7 @@ pub fn SnapshotsPage() -> impl IntoView {
     );
     let session = use_session();
     let nothing = no_cluster::sentence(session.as_ref());
-    let sentence = memo(move || match overview.get() {
+    let sentence = Signal::derive(move || match overview.get() {
         _ if loading.get() => Default::default(),
         Some(Ok(_)) if clusters.with(Vec::is_empty) => (nothing.to_owned(), String::new()),
         Some(Ok(overview)) => clusters.with(|clusters| sentence(clusters, &overview)),
@@ -149,7 +149,9 @@ fn sentence(clusters: &[ListedCluster], overview: &SnapshotOverview) -> (String,
     ];
     let mut issues: Vec<(&str, Vec<&str>)> = codes.map(with).into();
     let (mut statement, rest) = words::sentence(clusters.len(), &missing);
-    issues.extend(restore_tests::clusters_by_issue(tests));
+    if !snapshots.is_empty() {
+        issues.extend(restore_tests::clusters_by_issue(tests));
+    }
     // Without any test, nothing is known about restores.
     if tests.iter().any(|test| test.at.is_some()) {
         let is_restorable = |cluster: &&ListedCluster| {

@@ -14,7 +14,6 @@ pub const DISK_SYNC: &str = "Disk sync";
 pub const CONTACT_AGE: &str = "Leader contact";
 pub const STORE_SIZE: &str = "Database size";
 pub const NO_DATA: &str = "no data";
-pub const CHART_START: &str = "15 min ago";
 pub const NO_CHARTS: &str = "It has reported no figures in the last 15 minutes.";
 pub const NO_ACTIVITY: &str = "No recent activity.";
 pub const NOT_LOADED: &str = "Cannot load the charts and the activity. Quorate tries again.";
@@ -29,8 +28,8 @@ pub fn peak(value: &str) -> String {
 }
 
 #[must_use]
-pub fn chart(title: &str, current: &str, peak: &str, missing_ms: u64) -> String {
-    let known = format!("{title} in the last 15 minutes: {current} now, {peak}.");
+pub fn chart(title: &str, span: &str, current: &str, peak: &str, missing_ms: u64) -> String {
+    let known = format!("{title} in the last {span}: {current} now, {peak}.");
     match missing_ms {
         0 => known,
         _ => format!("{known} No data for {}.", duration(missing_ms)),

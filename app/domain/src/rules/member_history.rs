@@ -26,10 +26,35 @@ pub struct MetricSeries {
     pub current: Option<u32>,
 }
 
+/// What stays of interest when a member no longer responds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct LastKnown {
+    pub version: Option<String>,
+    /// The earliest end of its certificates.
+    pub certificate_expires: Option<Timestamp>,
+}
+
+impl LastKnown {
+    fn update(&mut self, poll: &Observation, member: &MemberView) {
+        if member.version.is_some() {
+            self.version.clone_from(&member.version);
+        }
+        let own = poll.nodes.iter().filter(|node| node.id == member.id);
+        let ends = own.flat_map(|node| {
+            [
+                node.response.certificate_expires,
+                node.response.peer_certificate_expires,
+            ]
+        });
+        let earlier = self.certificate_expires.filter(|_| !member.answering);
+        self.certificate_expires = ends.flatten().min().or(earlier);
+    }
+}
+
 /// The figures of one cluster: about 250 bytes for each member and reported metric.
 #[derive(Debug, Default)]
 pub struct MemberHistory {
-    members: BTreeMap<MemberId, Vec<Track>>,
+    members: BTreeMap<MemberId, (LastKnown, Vec<Track>)>,
     recorded_at: Timestamp,
     /// Without another poll until then, a gap begins.
     valid_until: Timestamp,
@@ -63,7 +88,8 @@ impl MemberHistory {
         let is_continuous = self.is_valid_at(now);
         self.members.retain(|id, _| view.member(id).is_some());
         for member in &view.members {
-            let tracks = self.members.entry(member.id.clone()).or_default();
+            let (known, tracks) = self.members.entry(member.id.clone()).or_default();
+            known.update(poll, member);
             for (metric, value) in readings(view, poll, member) {
                 if value.is_some() && tracks.iter().all(|track| track.metric != metric) {
                     tracks.reserve_exact(1);
@@ -89,7 +115,12 @@ impl MemberHistory {
         let now = now.max(self.recorded_at);
         let is_valid = self.is_valid_at(now);
         let read = |value: Option<NonZeroU32>| value.map(|value| value.get() - 1);
-        let tracks = self.members.get(member).into_iter().flatten().copied();
+        let tracks = self
+            .members
+            .get(member)
+            .into_iter()
+            .flat_map(|(_, tracks)| tracks)
+            .copied();
         let all = tracks.map(|mut track| {
             let current = track.current.filter(|_| is_valid);
             track.advance(self.slots_until(now), is_valid, current);
@@ -101,6 +132,12 @@ impl MemberHistory {
         });
         all.filter(|series| series.values.iter().any(Option::is_some))
             .collect()
+    }
+
+    #[must_use]
+    pub fn last_known(&self, member: &MemberId) -> LastKnown {
+        let known = self.members.get(member).map(|(known, _)| known.clone());
+        known.unwrap_or_default()
     }
 
     fn is_valid_at(&self, now: Timestamp) -> bool {

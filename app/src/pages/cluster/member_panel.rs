@@ -2,7 +2,6 @@
 //! only while the panel is open.
 
 use leptos::{ev, html, prelude::*};
-use quorate_domain::member_history::SLOTS;
 use quorate_model::{ClusterView, MemberId, MemberView, PeerAddress, normalize_host};
 
 use super::{
@@ -14,7 +13,7 @@ use crate::{
         self,
         member::{MemberChart, ShownMember},
     },
-    base::{path, segment},
+    base::{host_path, segment},
     components::{
         layout::OutageNotice,
         states::LoadingState,
@@ -140,9 +139,11 @@ pub(super) fn sections(member: LiveMember, shown: Signal<Option<ShownMember>>) -
     });
     let evidence = reactive_view(move || member.with_view(evidence));
     let location = reactive_view(move || {
-        let expires = shown.get().and_then(|shown| shown.certificate_expires);
-        let certificate = expires.map(|at| words::certificate(at, now.get()));
-        member.with_view(|view, member| location(view, member, certificate))
+        let shown = shown.get().unwrap_or_default();
+        let certificate = shown
+            .certificate_expires
+            .map(|at| words::certificate(at, now.get()));
+        member.with_view(|view, member| location(view, member, shown.version, certificate))
     });
     let identifiers = reactive_view(move || member.read(identifiers));
     let activity = reactive_view(move || {
@@ -188,6 +189,8 @@ fn card(member: LiveMember, chart: MemberChart) -> AnyView {
         title,
         current,
         peak,
+        start,
+        view_box,
         description,
         line,
         area,
@@ -201,11 +204,11 @@ fn card(member: LiveMember, chart: MemberChart) -> AnyView {
     view! {
         <div class=class role="img" aria-label=description>
             <p><span>{title}</span> <strong>{current}</strong></p>
-            <svg viewBox=format!("0 0 {SLOTS} 100") preserveAspectRatio="none" aria-hidden="true">
+            <svg viewBox=view_box preserveAspectRatio="none" aria-hidden="true">
                 <path class="member-chart-area" d=area/>
                 <path class="member-chart-line" d=line/>
             </svg>
-            <p class="member-chart-axis"><span>{words::CHART_START}</span> <span>{peak}</span> <span>{labels::NOW}</span></p>
+            <p class="member-chart-axis"><span>{start}</span> <span>{peak}</span> <span>{labels::NOW}</span></p>
         </div>
     }
     .into_any()
@@ -223,16 +226,22 @@ fn evidence(cluster: &ClusterView, member: &MemberView) -> AnyView {
         .into_any()
 }
 
-fn location(cluster: &ClusterView, member: &MemberView, certificate: Option<String>) -> AnyView {
+fn location(
+    cluster: &ClusterView,
+    member: &MemberView,
+    last_version: Option<String>,
+    certificate: Option<String>,
+) -> AnyView {
     let address = member.address.split(',').next().unwrap_or_default();
     let configured = member.host_names.first().cloned();
     let host = configured.unwrap_or_else(|| normalize_host(PeerAddress::host_of(address)));
-    let href = path(&format!("/hosts/{}", segment(&host)));
+    let href = host_path(&host);
     let host = (!host.is_empty())
         .then(|| view! { <div><dt>{words::HOST}</dt><dd><a href=href>{host}</a></dd></div> });
     let version = member
         .version
-        .as_ref()
+        .clone()
+        .or(last_version)
         .map(|version| format!("{} {version}", cluster.backend()));
     let reservation = cluster
         .maintenance

@@ -2,9 +2,9 @@
 
 use quorate_domain::{
     activity,
-    member_history::{MetricSeries, is_about},
+    member_history::{LastKnown, MetricSeries, is_about},
 };
-use quorate_model::{ActivityItem, MemberId, Timestamp};
+use quorate_model::{ActivityItem, MemberId};
 
 use super::events::IN_MEMORY;
 use crate::{ControlError, Monitor, Operator, Result};
@@ -12,8 +12,7 @@ use crate::{ControlError, Monitor, Operator, Result};
 #[derive(Clone, Debug)]
 pub struct MemberDetails {
     pub series: Vec<MetricSeries>,
-    /// The earliest end of its certificates.
-    pub certificate_expires: Option<Timestamp>,
+    pub last_known: LastKnown,
     /// Among the recent events of its cluster, newest first.
     pub activity: Vec<ActivityItem>,
 }
@@ -38,22 +37,10 @@ impl Monitor {
             .member(id)
             .ok_or_else(|| ControlError::not_found("member", id.as_str()))?;
         events.retain(|event| is_about(event, member));
-        let series = monitor.member_history.lock().series(id, now);
-        let state = monitor.state.read();
-        let nodes = state.observation.iter().flat_map(|poll| &poll.nodes);
-        let certificate_expires = nodes
-            .filter(|node| node.id == *id)
-            .flat_map(|node| {
-                [
-                    node.response.certificate_expires,
-                    node.response.peer_certificate_expires,
-                ]
-            })
-            .flatten()
-            .min();
+        let history = monitor.member_history.lock();
         Ok(MemberDetails {
-            series,
-            certificate_expires,
+            series: history.series(id, now),
+            last_known: history.last_known(id),
             activity: activity::digest(&events),
         })
     }

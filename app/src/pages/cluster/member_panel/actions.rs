@@ -1,7 +1,10 @@
 //! The buttons of the panel: the likely job first, as in the member's row.
 
 use leptos::prelude::*;
-use quorate_domain::job::{MemberJob, member_job};
+use quorate_domain::{
+    job::{MemberJob, member_job},
+    urgency::{proposal, waits_for_person},
+};
 use quorate_model::{MemberId, Verb};
 
 use crate::{
@@ -24,7 +27,11 @@ pub(super) fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) ->
             let more: Vec<Verb> = verbs
                 .filter(|verb| Some(MemberJob::Change(*verb)) != job)
                 .collect();
-            let plan = view.plan.as_ref().map(|plan| plan.id.clone());
+            let plan = view
+                .plan
+                .as_ref()
+                .map(|plan| (plan.id.clone(), waits_for_person(plan.state)));
+            let plan = plan.or_else(|| Some((proposal(view)?.clone(), true)));
             (
                 member.name.clone(),
                 view.is_led_by(&member.id),
@@ -37,15 +44,23 @@ pub(super) fn actions(cluster: LiveCluster, member: LiveMember, id: MemberId) ->
     reactive_view(move || {
         let (name, leads, job, more, plan) = offered.get()?;
         let button = |job| {
-            let appearance = match job {
-                MemberJob::Replace => ButtonStyle::Primary,
-                MemberJob::Maintenance | MemberJob::Change(_) => ButtonStyle::Plain,
+            let appearance = if job == MemberJob::Replace && plan.is_none() {
+                ButtonStyle::Primary
+            } else {
+                ButtonStyle::Plain
             };
             job_button(cluster, &id, leads, job, appearance, "member")
         };
         // The panel covers the banner with this link.
-        let plan = plan
-            .map(|plan| view! { <a class="button" href=plan_path(&plan)>{words::SHOW_PLAN}</a> });
+        let plan = plan.as_ref().map(|(id, is_waiting)| {
+            let (class, label) = if *is_waiting {
+                ("button button-primary", words::REVIEW_PLAN)
+            } else {
+                ("button", words::SHOW_PLAN)
+            };
+            let href = plan_path(id);
+            view! { <a class=class href=href>{label}</a> }
+        });
         let first = job.map(button);
         let second =
             matches!(job, Some(MemberJob::Change(_))).then(|| button(MemberJob::Maintenance));

@@ -3,34 +3,48 @@
 use quorate_domain::member_history::{MemberMetric, MetricSeries, SLOT_MS};
 use quorate_model::{
     IssueCode,
-    figures::{duration, grouped, size},
+    figures::{ago, duration, grouped, size},
 };
 
 use crate::{api::member::MemberChart, words::member as words};
 
 const HEIGHT: u64 = 100;
 
+/// The charts share their time axis. It begins with the first minute that has a value.
 #[must_use]
-pub fn draw(series: &MetricSeries) -> MemberChart {
+pub fn draw_all(all: &[MetricSeries]) -> Vec<MemberChart> {
+    let per_minute = usize::try_from(60_000 / SLOT_MS).unwrap_or(1);
+    let firsts = all
+        .iter()
+        .filter_map(|series| series.values.iter().position(Option::is_some));
+    let first = firsts.min().unwrap_or(0) / per_minute * per_minute;
+    all.iter().map(|series| draw(series, first)).collect()
+}
+
+fn draw(series: &MetricSeries, first_slot: usize) -> MemberChart {
+    let values = series.values.get(first_slot..).unwrap_or_default();
+    let span_ms = values.iter().map(|_| SLOT_MS).sum();
     // The axis reaches at least `least_top`, so that harmless noise stays low.
     let (title, least_top, issue) = match series.metric {
         MemberMetric::LagEntries => (words::LAG, 10, Some(IssueCode::MemberLagging)),
         MemberMetric::DiskSyncMicroseconds => (words::DISK_SYNC, 10_000, Some(IssueCode::DiskSlow)),
         MemberMetric::LeaderContactMilliseconds => (words::CONTACT_AGE, 10_000, None),
-        MemberMetric::StoreKilobytes => (words::STORE_SIZE, 1_000, None),
+        MemberMetric::StoreKilobytes => (words::STORE_SIZE, 1, None),
     };
-    let highest = series.values.iter().flatten().copied().max().unwrap_or(0);
-    let (line, area) = paths(&series.values, highest.max(least_top).into());
+    let highest = values.iter().flatten().copied().max().unwrap_or(0);
+    let (line, area) = paths(values, highest.max(least_top).into());
     let written = |value: u32| figure(series.metric, value.into());
     let current = series.current.map_or(words::NO_DATA.to_owned(), written);
     let peak = words::peak(&written(highest));
-    let gaps = series.values.iter().filter(|value| value.is_none());
+    let gaps = values.iter().filter(|value| value.is_none());
     let missing_ms = gaps.map(|_| SLOT_MS).sum();
     MemberChart {
         title: title.to_owned(),
-        description: words::chart(title, &current, &peak, missing_ms),
+        description: words::chart(title, &duration(span_ms), &current, &peak, missing_ms),
         current,
         peak,
+        start: ago(span_ms),
+        view_box: format!("0 0 {} {HEIGHT}", values.len()),
         line,
         area,
         issue,
@@ -85,17 +99,17 @@ mod tests {
     }
 
     #[test]
-    fn description_has_value_peak_and_gaps() {
+    fn description_covers_the_minutes_with_data() {
         let mut values = [Some(310_000); SLOTS];
-        values[..8].fill(None);
-        let chart = draw(&MetricSeries {
+        values[..10].fill(None);
+        let charts = draw_all(&[MetricSeries {
             metric: MemberMetric::DiskSyncMicroseconds,
             values,
             current: Some(4_200),
-        });
+        }]);
         assert_eq!(
-            chart.description,
-            "Disk sync in the last 15 minutes: 4.2 ms now, peak 310 ms. No data for 2 min."
+            charts[0].description,
+            "Disk sync in the last 13 min: 4.2 ms now, peak 310 ms. No data for 30 s."
         );
     }
 }

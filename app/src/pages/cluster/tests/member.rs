@@ -1,7 +1,7 @@
 //! The panel of a member as HTML.
 
 use leptos::prelude::*;
-use quorate_model::{AccessRole, ClusterView, Divergence, MemberState};
+use quorate_model::{AccessRole, ClusterView, Divergence, MemberState, PolicyState, PolicyStatus};
 
 use super::part;
 use crate::{
@@ -76,4 +76,25 @@ fn response_alone_is_no_evidence() {
         &["Why it does not count", "It does not confirm new entries."],
     );
     assert_eq!(html.matches('✓').count(), 1, "{html}");
+}
+
+#[test]
+fn proposed_plan_is_the_main_button() {
+    let mut view = sample::view();
+    view.policy = Some(PolicyStatus {
+        state: PolicyState::Proposed,
+        sentence: String::new(),
+        until: None,
+        plan: Some("p-1".to_owned()),
+        can_resume: false,
+    });
+    let html = panel(view, "bao-eu2-b");
+    let main: Vec<&str> = html
+        .lines()
+        .filter(|line| line.contains("button-primary"))
+        .collect();
+    assert!(
+        matches!(main[..], [only] if only.contains("/q/plans/p-1")),
+        "{html}"
+    );
 }
