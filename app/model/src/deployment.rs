@@ -160,6 +160,8 @@ pub struct Installation {
     pub starts_at_boot: bool,
     pub is_running: bool,
     pub has_data: bool,
+    /// etcd: the program that a restore needs, unless it is installed in the version of the service.
+    pub missing_tool: Option<String>,
     /// When the server has saved it.
     pub saved_at: Option<Timestamp>,
 }
@@ -399,6 +401,7 @@ impl Installation {
                 self.certificate_file.iter().all(is_path),
             ),
             ("ca_file", self.ca_file.iter().all(is_path)),
+            ("missing_tool", self.missing_tool.iter().all(is_name)),
             ("seal", self.seal.iter().all(is_name)),
         ]
         .into_iter()

@@ -281,6 +281,8 @@ mod tests {
         "idempotency.actor",
         "idempotency.change",
         "idempotency.digest",
+        "notification_deliveries.accepted_at",
+        "notification_deliveries.destination",
         "idempotency.key",
         "log_anchor.checkpoint",
         "passkeys.credential",

@@ -1,6 +1,6 @@
 //! The settings of etcd: a YAML file, or else flags and variables.
 
-use quorate_model::Installation;
+use quorate_model::{Installation, Release};
 use serde_json::Value;
 
 use crate::{
@@ -79,4 +79,20 @@ fn installation(
         api_addresses: urls("advertise-client-urls", "http://localhost:2379")?,
         ..Installation::default()
     })
+}
+
+/// `installed` has the versions of the tools that can restore. Each writes the format of its own version.
+pub fn missing_tool(
+    version: Option<&str>,
+    mut installed: impl Iterator<Item = String>,
+) -> Option<String> {
+    let series = |version: &str| Release::parse(version).map(|release| release.series());
+    let needed = version.and_then(series);
+    let is_installed = installed.any(|tool| needed.is_none() || series(&tool) == needed);
+    let name = if needed.is_some_and(|series| series < (3, 5)) {
+        "etcdctl"
+    } else {
+        "etcdutl"
+    };
+    (!is_installed).then(|| name.to_owned())
 }

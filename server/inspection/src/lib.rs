@@ -133,7 +133,12 @@ where
     }
     unit.require_supported()?;
 
-    let values = [("unit", name.as_str()), ("program", unit.program())];
+    let needs_tool = matches!(program, Program::Etcd);
+    let values = [
+        ("unit", name.as_str()),
+        ("program", unit.program()),
+        ("needs_tool", if needs_tool { "yes" } else { "" }),
+    ];
     let files: Vec<_> = unit
         .environment_files()
         .map(|(path, _)| path.to_owned())
@@ -186,6 +191,12 @@ where
         is_running: unit.pid() != 0,
         ..configured
     };
+    if needs_tool {
+        found.missing_tool = etcd::missing_tool(
+            found.version.as_deref(),
+            started.all("restore-tool").filter_map(version),
+        );
+    }
     require_plain(&found)?;
 
     let values = [

@@ -10,7 +10,7 @@ use clap::CommandFactory as _;
 use quorate::cli::Cli;
 
 /// The commands of `ctl` that only read. All others change something.
-const CTL_READS: [&str; 17] = [
+const CTL_READS: [&str; 18] = [
     "activity",
     "audit",
     "changes",
@@ -23,6 +23,7 @@ const CTL_READS: [&str; 17] = [
     "plan show",
     "plans",
     "policy show",
+    "readiness",
     "schedules",
     "show",
     "snapshots",

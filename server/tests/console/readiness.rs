@@ -69,6 +69,12 @@ async fn each_step_completes_its_line() {
     fs::write(server.path("quorate.d/own.toml"), CLUSTER).unwrap();
     assert_eq!(server.reload().await.0, 0);
 
+    let (code, printed) = server.check().await;
+    assert!(
+        code == 0 && printed.contains("readiness: No new address"),
+        "{printed}"
+    );
+
     // The metric needs no reader of the lines.
     let await_metric = async |value: u8| {
         let sample =
@@ -84,11 +90,6 @@ async fn each_step_completes_its_line() {
     assert!(shell(&server, command(&line), &webhook).await);
     await_metric(1).await;
 
-    let (code, printed) = server.check().await;
-    assert!(
-        code == 0 && printed.contains("readiness: No new address"),
-        "{printed}"
-    );
     let line = await_line(&server, "replace", "missing").await;
     let (code, printed) = server.ctl(&["readiness"]).await;
     assert!(code == 1 && printed.contains(command(&line)), "{printed}");

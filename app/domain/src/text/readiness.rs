@@ -113,6 +113,14 @@ pub fn not_enabled(installations: &[&Installation]) -> String {
     format!("The service does not start at boot on {}.", listed(&hosts))
 }
 
+pub fn tool_is_missing(installations: &[&Installation]) -> String {
+    let hosts: Vec<&str> = installations.iter().map(|own| own.host.as_str()).collect();
+    format!(
+        "The tool that restores a snapshot is missing on {}.",
+        listed(&hosts)
+    )
+}
+
 pub fn seal_untested() -> String {
     "Quorate could not test whether the seal still reaches its key.".to_owned()
 }
@@ -158,6 +166,10 @@ pub fn during_maintenance() -> String {
 
 pub fn too_small_to_replace() -> String {
     "With fewer than 3 voters, no quorum remains to replace a lost one.".to_owned()
+}
+
+pub fn learner_replaces() -> String {
+    "A learner that is in sync can replace a lost voter.".to_owned()
 }
 
 pub fn replaces(registration: &Registration, rules: &[String]) -> String {

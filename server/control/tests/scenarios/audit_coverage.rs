@@ -46,6 +46,8 @@ const READ_ONLY: &[&str] = &[
     "policies.list",
     "policies.get",
     "plans.recovery_options",
+    "readiness.of_cluster",
+    "readiness.score",
     "plans.check_refill",
     "audit_log.size",
     "audit_log.status",

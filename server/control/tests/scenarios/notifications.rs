@@ -224,3 +224,36 @@ async fn missing_snapshots_are_reported_until_the_next_one() {
         receiver.wait_for_reports((code, None), 1, 1).await;
     }
 }
+
+#[tokio::test]
+async fn readiness_follows_deliveries_and_failures() {
+    let fixture = Fixture::small().await;
+    let receiver = Receiver::new();
+    receiver.is_down.store(true, Ordering::SeqCst);
+    notify(&fixture, &receiver).await;
+    let (checks, ada) = (&fixture.control.readiness, &fixture.ada);
+    let name = fixture.control.monitor.fleet(ada)[0].name.to_string();
+    let before = wait::for_some("a score", WAIT_LIMIT, async || {
+        checks.score(ada, &name).filter(|score| score.ready > 0)
+    })
+    .await;
+    fixture.cluster.kill("n2");
+    wait::until("the score falls", WAIT_LIMIT, async || {
+        checks.score(ada, &name).unwrap().ready < before.ready
+    })
+    .await;
+    for expected in ["on-call did not accept", "on-call accepted"] {
+        wait::until(expected, WAIT_LIMIT, async || {
+            checks.of_cluster(ada, &name).await.unwrap().items[6]
+                .text
+                .starts_with(expected)
+        })
+        .await;
+        receiver.is_down.store(false, Ordering::SeqCst);
+    }
+
+    let mut stranger = person("bob", AccessRole::Viewer);
+    stranger.grants.clear();
+    assert_eq!(checks.score(&stranger, &name), None);
+    assert!(checks.of_cluster(&stranger, &name).await.is_err());
+}

@@ -146,6 +146,8 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "policies.list",
             "policies.get",
             "plans.recovery_options",
+            "readiness.of_cluster",
+            "readiness.score",
             "snapshots.list",
             "snapshots.newest_of_each_cluster",
             "snapshots.get",

@@ -200,6 +200,7 @@ fn print(found: &Installation) {
         ("User", found.user.clone()),
         ("Program", found.program.clone()),
         ("Version", optional(&found.version)),
+        ("Missing tool", optional(&found.missing_tool)),
         ("Member name", optional(&found.member_name)),
         ("Data", format!("{}{content}", found.data_dir)),
         ("Log", optional(&found.log_dir)),

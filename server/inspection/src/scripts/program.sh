@@ -22,4 +22,10 @@ else
         user=nobody group='' other_groups=''
     fi
     as_service env -i HOME=/ "$path" --version 2>/dev/null | report version
+    # The same candidates as in the script of a restore.
+    for tool in ${needs_tool:+"${path}utl" "${path}ctl" etcdutl etcdctl}; do
+        tool=$(command -v "$tool") || continue
+        as_service env -i HOME=/ "$tool" snapshot restore --help 2>&1 | grep -q -e --skip-hash-check || continue
+        as_service env -i HOME=/ "$tool" version 2>/dev/null | report restore-tool
+    done
 fi

@@ -191,3 +191,23 @@ fn running_process_must_use_the_configured_directories() {
         }
     }
 }
+
+#[test]
+fn restore_tool_must_restore_and_have_the_version() {
+    // The stand-in for etcd is /bin/true.
+    for (version, help, is_missing) in [
+        ("/bin/true --version", "--skip-hash-check", false),
+        ("/bin/true --version", "unknown command", true),
+        ("echo etcdutl version: 3.5.1", "--skip-hash-check", true),
+    ] {
+        let tool = format!("#!/bin/sh\nif [ $1 = version ]; then {version}; else echo {help}; fi");
+        let machine =
+            Machine::new(Kind::Etcd, "etcd --data-dir ROOT/data", "").with("bin/etcdutl", &tool);
+        let found = machine.inspect().unwrap();
+        assert_eq!(
+            found.missing_tool.is_some(),
+            is_missing,
+            "{tool}: {found:?}"
+        );
+    }
+}

@@ -235,3 +235,24 @@ async fn multi_group_pages_are_complete_without_scripts() {
     assert_eq!(missing.status(), 404);
     groups_setup.console.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readiness_counts_the_groups_of_each_host() {
+    let hosts = FakeHosts::start(6).await;
+    let groups_setup = GroupsSetup::with(&hosts).await;
+    groups_setup.counts("ok", 6).await;
+    let lines = groups_setup.get("many/readiness").await;
+    let [member, zone, restart, replace] = [0, 1, 2, 3].map(|at| lines["items"][at].to_string());
+    assert!(member.contains("Every group keeps its quorum"), "{lines:#}");
+    assert!(
+        zone.contains("host-3") && restart.contains("stop = "),
+        "{lines:#}"
+    );
+    assert!(replace.contains("http://127.0.0.0/24:*"), "{lines:#}");
+
+    hosts.set_leader(4, None);
+    groups_setup.counts("no_leader", 1).await;
+    let lines = groups_setup.get("many/readiness").await;
+    assert_eq!(lines["items"][0]["state"], "missing", "{lines:#}");
+    groups_setup.console.stop().await;
+}

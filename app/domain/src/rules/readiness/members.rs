@@ -16,6 +16,13 @@ use crate::{
 
 const REPLACING: [Verb; 3] = [Verb::Remove, Verb::AddLearner, Verb::Promote];
 
+fn new_addresses(plan: &Plan) -> impl Iterator<Item = &str> {
+    plan.steps.iter().filter_map(|step| match &step.task {
+        Task::AddLearner { address } | Task::Join { address } => Some(address.as_str()),
+        _ => None,
+    })
+}
+
 impl<'a> ReadinessFacts<'a> {
     fn plan(&self, goal: &Goal, view: &ClusterView, verbs: &[Verb]) -> Judged<Plan> {
         let subject = Subject {
@@ -91,6 +98,12 @@ impl<'a> ReadinessFacts<'a> {
             self.require_machines(plan)?;
         }
         self.require_known_permissions()?;
+        if plans
+            .iter()
+            .any(|plan| new_addresses(plan).next().is_none())
+        {
+            return Ok(words::learner_replaces());
+        }
         Ok(words::replaces(self.registration(), &self.joining.rules))
     }
 
@@ -111,23 +124,16 @@ impl<'a> ReadinessFacts<'a> {
                         .iter()
                         .any(|other| other.id != old.id && other.is_at(address))
                 };
-                let address = self
-                    .joining
-                    .examples
-                    .iter()
-                    .find(is_free)
-                    .ok_or_else(|| self.cannot_join())?;
+                let address = self.joining.examples.iter().find(is_free);
                 // A learner may be in the way of a new member, and can take the place itself.
-                replace(vec![format!("{}={address}", words::NEW_MEMBER)])
+                address
+                    .ok_or_else(|| self.cannot_join())
+                    .and_then(|address| replace(vec![format!("{}={address}", words::NEW_MEMBER)]))
                     .or_else(|gap| replace(Vec::new()).map_err(|_| gap))?
             }
         };
-        for step in &plan.steps {
-            if let Task::AddLearner { address } | Task::Join { address } = &step.task
-                && !(self.may_join)(address)
-            {
-                return Err(self.cannot_join());
-            }
+        if !new_addresses(&plan).all(self.may_join) {
+            return Err(self.cannot_join());
         }
         Ok(plan)
     }

@@ -161,6 +161,16 @@ impl<'a> ReadinessFacts<'a> {
         if let Err(gap @ Gap::Missing(..)) = machines {
             return Err(gap);
         }
+        let installations = machines.iter().flatten().copied();
+        let lacking: Vec<_> = installations
+            .filter(|own| own.missing_tool.is_some())
+            .collect();
+        if let Some(first) = lacking.first() {
+            return Err(missing(
+                words::tool_is_missing(&lacking),
+                words::install_tool(view, first),
+            ));
+        }
         usable?;
         if self.situation.credential_created_at > Some(snapshot.at) {
             return Err(self.needs_snapshot(words::credential_is_newer()));

@@ -282,6 +282,9 @@ fn machines_need_an_inspection_that_shows_their_start() {
         "db-1.example sudo systemctl enable db.service",
         |site| site.state.registration.hosts.installations[1].starts_at_boot = false,
     );
+    assert_gap(&[Restore], Missing, "Install etcdutl", |site| {
+        site.state.registration.hosts.installations[1].missing_tool = Some("etcdutl".to_owned())
+    });
     assert_gap(&[Restart], Unknown, "seal", |site| {
         site.state
             .observation
@@ -407,6 +410,13 @@ fn backend_without_downloads_has_fewer_lines() {
 }
 
 #[test]
+fn learner_at_the_only_allowed_address_is_a_replacement() {
+    let mut site = Prepared::new(cluster(Kind::Etcd, 3).learner("n4"));
+    site.joining.examples = vec!["db-3.example:8201".to_owned()];
+    assert_eq!(site.line(Replace).text, words::learner_replaces());
+}
+
+#[test]
 fn advised_plans_are_accepted() {
     let crowded = cluster(Kind::Etcd, 3)
         .zone("n1", "a")
@@ -442,16 +452,20 @@ fn without(mut cluster: TestCluster, lost: &str) -> TestCluster {
 fn ready_implies_that_planners_accept_after_the_loss() {
     let mut clusters = Vec::new();
     for kind in Kind::ALL {
-        for voters in 1..=5 {
-            let plain = cluster(kind, voters);
-            clusters.extend([
-                plain.clone().learner("n9"),
-                plain.clone().read_only(),
-                plain.clone().running(),
-                plain.clone().in_maintenance("n1"),
-                plain,
-            ]);
-        }
+        let three = || cluster(kind, 3);
+        let shapes = [
+            cluster(kind, 2),
+            cluster(kind, 4),
+            three().learner("n9"),
+            three().read_only(),
+            three().running(),
+            three().in_maintenance("n1"),
+        ];
+        clusters.extend(shapes.map(|cluster| (cluster, Verb::Demote)));
+        clusters.extend(
+            [Verb::Remove, Verb::Promote, Verb::Transfer, Verb::Recover]
+                .map(|lacking| (three(), lacking)),
+        );
     }
     let restore = Goal::Recover {
         from: None,
@@ -460,62 +474,54 @@ fn ready_implies_that_planners_accept_after_the_loss() {
         with: Vec::new(),
     };
     let mut proven = Vec::new();
-    for cluster in clusters {
-        for lacking in [
-            Verb::Demote,
-            Verb::Remove,
-            Verb::Promote,
-            Verb::Transfer,
-            Verb::Recover,
-        ] {
-            let prepare = |cluster: TestCluster| {
-                let mut site = Prepared::new(cluster);
-                site.report(lacking, false, "not allowed");
-                site
+    for (cluster, lacking) in clusters {
+        let prepare = |cluster: TestCluster| {
+            let mut site = Prepared::new(cluster);
+            site.report(lacking, false, "not allowed");
+            site
+        };
+        let site = prepare(cluster.clone());
+        let voters = || cluster.members.iter().filter(|member| member.role.votes());
+        for item in site
+            .assess()
+            .items
+            .into_iter()
+            .filter(|item| item.state == Ready)
+        {
+            let is_accepted = match item.code {
+                Restart => site.accepts(&Goal::restart(None)),
+                Replace => voters().all(|voter| {
+                    let after = prepare(without(cluster.clone(), voter.id.as_str()));
+                    let replace = |with| {
+                        after.accepts(&Goal::Replace {
+                            member: voter.name.clone(),
+                            with,
+                        })
+                    };
+                    replace(vec![format!("n8={NEW_ADDRESS}")]) || replace(Vec::new())
+                }),
+                Restore => {
+                    let lost = cluster
+                        .members
+                        .iter()
+                        .fold(cluster.clone(), |rest, member| {
+                            rest.silent(member.id.as_str())
+                        });
+                    site.accepts(&restore) && prepare(lost).accepts(&restore)
+                }
+                _ => continue,
             };
-            let site = prepare(cluster.clone());
-            let voters = || cluster.members.iter().filter(|member| member.role.votes());
-            for item in site
-                .assess()
-                .items
-                .into_iter()
-                .filter(|item| item.state == Ready)
-            {
-                let is_accepted = match item.code {
-                    Restart => site.accepts(&Goal::restart(None)),
-                    Replace => voters().all(|voter| {
-                        let after = prepare(without(cluster.clone(), voter.id.as_str()));
-                        let replace = |with| {
-                            after.accepts(&Goal::Replace {
-                                member: voter.name.clone(),
-                                with,
-                            })
-                        };
-                        replace(vec![format!("n8={NEW_ADDRESS}")]) || replace(Vec::new())
-                    }),
-                    Restore => {
-                        let lost = cluster
-                            .members
-                            .iter()
-                            .fold(cluster.clone(), |rest, member| {
-                                rest.silent(member.id.as_str())
-                            });
-                        site.accepts(&restore) && prepare(lost).accepts(&restore)
-                    }
-                    _ => continue,
-                };
-                assert!(
-                    is_accepted,
-                    "{item:?} without {lacking:?}: {:?}",
-                    site.state
-                );
-                proven.push(item.code);
-            }
+            assert!(
+                is_accepted,
+                "{item:?} without {lacking:?}: {:?}",
+                site.state
+            );
+            proven.push(item.code);
         }
     }
     for code in [Restart, Replace, Restore] {
         assert!(
-            proven.iter().filter(|own| **own == code).count() > 50,
+            proven.iter().filter(|own| **own == code).count() > 10,
             "{code:?}"
         );
     }

@@ -244,6 +244,23 @@ pub fn enable(view: &ClusterView, installations: &[&Installation]) -> NextStep {
     )
 }
 
+pub fn install_tool(view: &ClusterView, own: &Installation) -> NextStep {
+    let tool: Vec<&str> = own
+        .missing_tool
+        .iter()
+        .chain(&own.version)
+        .map(String::as_str)
+        .collect();
+    NextStep {
+        text: format!(
+            "Install {} next to {} there, and inspect the members again.",
+            tool.join(" "),
+            own.program
+        ),
+        ..inspect(view)
+    }
+}
+
 pub fn show_cluster(view: &ClusterView) -> NextStep {
     NextStep::command(
         "Check the members of the cluster.",

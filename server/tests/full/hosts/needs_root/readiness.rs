@@ -149,6 +149,16 @@ fn complete_permissions(site: &Site<'_>) {
     }
 }
 
+fn complete_tool(site: &Site<'_>) {
+    site.paste("h1", "sudo mv /usr/bin/etcdctl .");
+    site.lab.ctl("inspect etcd").success();
+    let line = await_line(site, "etcd", "restore", "missing", "missing on h1");
+    assert!(line.to_string().contains("Install etcdctl 3.4"), "{line}");
+    site.paste("h1", "sudo install etcdctl /usr/bin/");
+    follow(site, &line);
+    await_line(site, "etcd", "restore", "ready", "");
+}
+
 fn complete_receiver(site: &Site<'_>) {
     site.paste(
         "ops",
@@ -174,6 +184,7 @@ fn each_step_repairs_and_ready_clusters_recover() {
     complete_settings(&site, "etcd", "etcd");
     complete_settings(&site, "bao", "openbao");
     complete_permissions(&site);
+    complete_tool(&site);
     complete_receiver(&site);
     for cluster in site.clusters {
         let printed = lab.ctl(&format!("readiness {cluster}")).success();
