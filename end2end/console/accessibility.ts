@@ -9,7 +9,9 @@ const RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-pra
 
 /** The violations that axe finds on the current page. */
 export async function violations(page: Page): Promise<string[]> {
-  const result = await new AxeBuilder({ page }).withTags(RULES).analyze();
+  // Loading axe takes longer than running it. So it loads once for each page, and without the second tab that only frames need.
+  const axeSource = (await page.evaluate(() => "axe" in window)) ? ";" : undefined;
+  const result = await new AxeBuilder({ page, axeSource }).setLegacyMode().options({ resultTypes: ["violations"] }).withTags(RULES).analyze();
   return result.violations.map(
     (violation) => `${violation.id}: ${violation.help}; ${violation.nodes.map((node) => `${node.target} ${node.failureSummary}`).join(" | ")}`,
   );

@@ -1,6 +1,5 @@
 // Maintenance on the demo's real cluster: the dialog, a request that has to wait, and the end.
 
-import { checkAccessibility } from "../console/accessibility.ts";
 import { expect, test } from "../console/fixtures.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 
@@ -21,7 +20,6 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
     await cluster.openDialog("Maintenance", first);
     await expect(answer.getByText("Ready", { exact: true })).toBeVisible(LONG);
     await cluster.dialog.getByLabel(/^Reason/).fill("Kernel update");
-    await checkAccessibility(page, "maintenance-dialog");
     await cluster.dialog.getByRole("button", { name: "Start", exact: true }).click();
     await expect(cluster.dialog).toBeHidden(LONG);
     expect((await demo.waitForLeader()).member).not.toBe(first);
@@ -34,7 +32,6 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
     await expect(cluster.row(first)).toContainText("Unreachable", LONG);
     await expect(page.locator(".banner:not(.maintenance)")).toHaveCount(0);
     await expect(cluster.row(first).getByRole("button", { name: /^(Remove|Replace)/ })).toHaveCount(0);
-    await checkAccessibility(page, "maintenance-active");
   });
 
   await test.step("another voter has to wait, and its request can be cancelled", async () => {

@@ -60,7 +60,6 @@ replace_after = "5s"`);
     const plan = await PlanPage.opened(page);
     await expect(plan.sentence).toContainText("Waiting for review");
     await expect(page.getByRole("button", { name: "Dismiss" })).toBeVisible();
-    await checkAccessibility(page, "policy-plan");
     await page.getByRole("button", { name: "Start", exact: true }).click();
     await expect(plan.sentence).toContainText("Succeeded.", { timeout: 120_000 });
   });

@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, test } from "../console/fixtures.ts";
 import { run } from "../console/quorate.ts";
+import { checkScreens } from "../console/screens.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 import { liveStatus } from "../pages/frame.ts";
 
@@ -27,7 +28,7 @@ test("the copied fix of a line makes it ready", { tag: "@full" }, async ({ etcd,
     await expect(mark("Reach somebody")).toHaveAccessibleName("Missing");
     await expect(page.getByRole("region", { name: "Installation" })).toContainText("quorate ctl inspect keys");
     await expect(score).toHaveText("1 of 7", LONG);
-    await page.screenshot({ path: test.info().outputPath("readiness.png"), fullPage: true });
+    await checkScreens(page, "readiness");
   });
 
   await test.step("the zones are copied, filled in and applied", async () => {

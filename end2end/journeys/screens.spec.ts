@@ -21,8 +21,6 @@ const NAMINGS: Record<string, (kind: string) => string> = {
   "names of 60 characters": (kind) => kind.padEnd(59, kind === "zone" ? "_europe_west" : "-payments-production-europe-west"),
 };
 
-test.describe.configure({ mode: "parallel" });
-
 const started: Etcd[] = [];
 test.afterEach(() => Promise.all(started.splice(0).map((etcd) => etcd.stop())));
 

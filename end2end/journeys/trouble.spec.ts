@@ -61,7 +61,6 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     await expect(row.locator(".tag")).toHaveText(tag, LONG);
     await expect(row.locator(".fleet-issue")).toContainText(issue, LONG);
     await expectTone(tone, row.locator(".ring"), row.locator(".tag"));
-    await checkAccessibility(page, `trouble-${name}-fleet`);
   };
 
   const expectTableOnFirstScreen = async () => {

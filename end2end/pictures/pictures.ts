@@ -100,6 +100,7 @@ for (const { name, path, prepare } of PICTURES) {
     expect(response?.status(), path).toBe(200);
     await new ClusterPage(page).waitUntilLive();
     await prepare?.(page);
+    await expect(page.locator("body"), "no picture shows a path of this machine").not.toContainText(fleet.config, { useInnerText: true });
     for (const { suffix, viewport } of SIZES) {
       await page.setViewportSize(viewport);
       // The list of events is several screens long.

@@ -104,18 +104,18 @@ fn line(overview: &ReadinessOverview, item: &ReadinessItem) -> AnyView {
     let mut earlier = earlier.take_while(|other| other.code != item.code);
     let same = earlier.find(|other| other.next_steps == item.next_steps);
     let (advice, step) = match (item.next_steps.first(), same) {
-        (None, _) => (String::new(), None),
-        (Some(_), Some(other)) => (words::same_step(other.code.title()), None),
-        (Some(step), None) => (step.text.clone(), Some(step)),
+        (None, _) => (None, None),
+        (Some(_), Some(other)) => (Some(words::same_step(other.code.title())), None),
+        (Some(step), None) => (Some(step.text.clone()), Some(step)),
     };
-    let text = format!("{} {advice}", item.text);
+    let advice = advice.map(|advice| view! { <p>{prose(&advice)}</p> });
     let command = step.and_then(|step| command(step, title));
     let button = step.and_then(|step| button(overview, step));
     view! {
         <li class="readiness-line" data-state=item.state.as_str()>
             <span class="readiness-mark" role="img" aria-label=meaning title=meaning>{mark}</span>
             <h3>{title}</h3>
-            <div class="readiness-text"><p>{prose(&text)}</p> {command} {button}</div>
+            <div class="readiness-text"><p>{prose(&item.text)}</p> {advice} {command} {button}</div>
         </li>
     }
     .into_any()
@@ -145,11 +145,13 @@ fn button(overview: &ReadinessOverview, step: &NextStep) -> Option<AnyView> {
     ))
 }
 
-/// A long one is closed at first.
+/// A long one is closed at first, so that all seven lines fit on a screen.
 fn command(step: &NextStep, label: &'static str) -> Option<AnyView> {
+    const MOST_LINES: usize = 3;
     let command = step.command.clone()?;
+    let is_long = command.lines().count() > MOST_LINES;
     let shown = view! { <Command command label/> }.into_any();
-    Some(if step.has_script() {
+    Some(if is_long {
         view! { <details><summary>{words::SHOW_FIX}</summary>{shown}</details> }.into_any()
     } else {
         shown
