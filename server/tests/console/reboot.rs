@@ -1,9 +1,10 @@
 //! `quorate ctl reboot` on a simulated cluster, with a stand-in for `ssh` that runs nothing. n1 leads.
 
-use std::{fs, path::PathBuf};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
 
 use quorate_domain::text::hosts::filled_command;
-use quorate_model::AccessRole;
+use quorate_model::{AccessRole, Deployment, StatefulSet};
+use quorate_simulated::{DriverHooks, SimulatedCluster};
 use quorate_test_base::wait;
 use quorate_test_console::console::Running;
 use tokio::{io::AsyncWriteExt as _, process::Child};
@@ -226,4 +227,34 @@ async fn command_of_the_page_reboots_the_host() {
     hosts.boot(2).await;
     exits_with(0, running).await;
     assert_eq!(hosts.lines("log"), ["reboot 2"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn command_of_the_page_restarts_a_pod() {
+    let cluster = SimulatedCluster::healthy(3, 0);
+    let console = Running::with(|settings| {
+        let setup = &mut settings.clusters[0];
+        setup.registration.hosts.deployment = Deployment::StatefulSet(StatefulSet { namespace: "keys".to_owned(), name: "bao".to_owned() });
+        setup.driver = cluster.driver_with(DriverHooks {
+            after_poll: Box::new(|_, poll| {
+                for member in poll.membership.iter_mut().flat_map(|all| &mut all.members) {
+                    member.name = member.name.replace('n', "bao-");
+                }
+            }),
+            ..DriverHooks::default()
+        });
+    })
+    .await;
+    let folder = tempfile::tempdir().unwrap();
+    let kubectl = folder.path().join("kubectl");
+    fs::write(&kubectl, "#!/bin/sh\nprintf %s \"$*\" >\"$0.log\"\n").unwrap();
+    fs::set_permissions(&kubectl, fs::Permissions::from_mode(0o700)).unwrap();
+    let ctl = Ctl::new(&console, AccessRole::Maintainer).await;
+    let path = format!("PATH=\"{}:$PATH\"", folder.path().display());
+    let running = ctl.spawn_with(&path, &command_of_page(&console, "bao-2").await);
+    let log = kubectl.with_extension("log");
+    wait::until("kubectl runs", wait::DEFAULT, async || log.exists()).await;
+    cluster.restart("n2");
+    exits_with(0, running).await;
+    assert_eq!(fs::read_to_string(log).unwrap(), "-n keys delete pod bao-2");
 }
