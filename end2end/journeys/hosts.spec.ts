@@ -3,7 +3,7 @@
 import { execSync } from "node:child_process";
 import { Etcd } from "../clusters/etcd.ts";
 import { expect, test } from "../console/fixtures.ts";
-import { quorate } from "../console/quorate.ts";
+import { quorate, Rest } from "../console/quorate.ts";
 import { checkScreens } from "../console/screens.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 
@@ -87,7 +87,7 @@ test("a shared host is maintained, fails as one issue, and gets a plan in each c
     await page.keyboard.press("Escape");
     // Nobody starts the new members here, so it must not wait for them.
     const line = (await command.innerText()).replace(/^quorate/, quorate()).replace("--wait", "--yes");
-    execSync(line, { env: served.rest("admin").environment, timeout: LONG.timeout });
+    execSync(line, { env: Rest.withRole(served.address, "admin", ["--config", served.config]).environment, timeout: LONG.timeout });
     await page.getByRole("link", { name: /^Changes/ }).click();
     await expect(page.getByRole("link", { name: /^Replace n2 in (keys|locks)$/ })).toHaveCount(2, LONG);
   });

@@ -234,7 +234,10 @@ async fn command_of_the_page_restarts_a_pod() {
     let cluster = SimulatedCluster::healthy(3, 0);
     let console = Running::with(|settings| {
         let setup = &mut settings.clusters[0];
-        setup.registration.hosts.deployment = Deployment::StatefulSet(StatefulSet { namespace: "keys".to_owned(), name: "bao".to_owned() });
+        setup.registration.hosts.deployment = Deployment::StatefulSet(StatefulSet {
+            namespace: "keys".to_owned(),
+            name: "bao".to_owned(),
+        });
         setup.driver = cluster.driver_with(DriverHooks {
             after_poll: Box::new(|_, poll| {
                 for member in poll.membership.iter_mut().flat_map(|all| &mut all.members) {

@@ -146,7 +146,7 @@ async fn respond(
         &console.control,
         Some(operator),
         &console.base,
-        "/recovery",
+        &axum::http::Uri::from_static("/recovery"),
         headers,
     )
     .await;
