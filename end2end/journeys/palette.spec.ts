@@ -44,7 +44,7 @@ test("the palette finds a member and opens an action's preview", async ({ demo, 
   await button.click();
   await expect(selected).toContainText("Fleet");
   await page.keyboard.press("ArrowDown");
-  await expect(selected).toContainText("Issues");
+  await expect(selected).toContainText("Hosts");
   await expect(field).toHaveAttribute("aria-activedescendant", (await selected.getAttribute("id"))!);
   await checkAccessibility(page, "palette");
 

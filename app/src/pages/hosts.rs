@@ -142,7 +142,7 @@ fn answer_view(row: &HostRow) -> AnyView {
         _ => row.note.clone().into_any(),
     };
     let text = words::answer(row.answer);
-    view! { <span class="host-answer"><Tag tone text/> " " {note}</span> }.into_any()
+    view! { <span class="host-answer"><Tag tone text/> " " <span>{note}</span></span> }.into_any()
 }
 
 /// An outage that no maintenance explains.

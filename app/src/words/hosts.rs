@@ -73,7 +73,7 @@ pub fn host_sentence(row: &HostRow) -> (String, String) {
         HostAnswer::Unknown => "Stopping it may not be safe.",
         HostAnswer::Checking => "Checking whether it may stop.",
         HostAnswer::InMaintenance => "In maintenance.",
-        HostAnswer::Outage(_) => "Not in service.",
+        HostAnswer::Outage(_) => "No response.",
     };
     let host = &row.summary;
     let mut rest = format!("Part of {}", clusters(&host.members));
