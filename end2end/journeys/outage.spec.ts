@@ -1,6 +1,7 @@
 // An open page says whether Quorate or only its PostgreSQL is away, also behind the documented nginx, and recovers.
 
 import { copyFileSync, mkdirSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
 import { reservePort } from "../clusters/ports.ts";
@@ -77,7 +78,12 @@ for (const isProxied of [false, true]) {
 
       await instance.stop();
       if (isProxied) await expectOutage(page, "Quorate not ready", "The proxy finds no ready instance");
-      else await expectOutage(page, "Quorate unreachable", "Quorate does not respond");
+      else {
+        // What a simple proxy responds in place of a stopped Quorate.
+        const gateway = createServer((_, response) => response.writeHead(502, { connection: "close" }).end("<h1>Bad Gateway</h1>"));
+        gateway.listen(first, "127.0.0.1");
+        await expectOutage(page, "Quorate unreachable", "Quorate does not respond").finally(() => gateway.close().closeAllConnections());
+      }
 
       await test.step("an instance that starts without its database is no ordinary standby", async () => {
         postgres.writeLine("stop");

@@ -50,8 +50,8 @@ test("a member's menu and details open on the screen", { tag: "@full" }, async (
   await expect(menu).toBeHidden(LONG);
 
   await row.getByRole("link", { name: "node-2" }).click();
-  const details = page.getByRole("region", { name: "node-2" });
-  await expect(details.getByText("Reported leader")).toBeInViewport(LONG);
+  const details = page.getByRole("dialog", { name: "node-2" });
+  await expect(details.getByText("Why it counts as a voter")).toBeInViewport(LONG);
   await details.getByRole("link", { name: "Close" }).click();
   await expect(details).toBeHidden(LONG);
 });

@@ -20,6 +20,8 @@ pub struct SnapshotRow {
     pub bytes: Option<u64>,
     /// Quorate has the file.
     pub is_file: bool,
+    /// A plan took it before a recovery or an upgrade.
+    pub is_safety_copy: bool,
     pub check: SnapshotCheck,
     /// The storages that have a copy.
     pub stored_in: Vec<String>,
@@ -194,6 +196,7 @@ fn rows(snapshots: Vec<quorate_control::Snapshot>) -> Vec<SnapshotRow> {
             at: snapshot.at,
             bytes: snapshot.bytes,
             is_file: snapshot.here,
+            is_safety_copy: snapshot.plan.is_some(),
             check,
             stored_in: stored.map(|copy| copy.storage).collect(),
             restore_state,

@@ -381,8 +381,12 @@ fn details(snapshot: &SnapshotRow) -> [AnyView; 4] {
         SnapshotCheck::InCluster => words::IN_THE_CLUSTER.to_owned(),
         _ => words::places(snapshot.is_file, &snapshot.stored_in),
     };
+    let taken = with_age(moment(snapshot.at), snapshot.at);
+    let kind = snapshot
+        .is_safety_copy
+        .then(|| tag(TagLabel::new(Tone::Plain, words::SAFETY_COPY)));
     [
-        with_age(moment(snapshot.at), snapshot.at),
+        (taken, kind).into_any(),
         snapshot.bytes.map(words::size).into_any(),
         place.into_any(),
         tag(check),

@@ -44,11 +44,17 @@ fn panel(clusters: &[ListedCluster], schedule: &ScheduleStatus) -> AnyView {
         .map(|cluster| cluster.name.as_str());
     let names: Vec<&str> = names.collect();
     let storages = words::storages(&schedule.storage, schedule.encrypted);
+    // The schedule's own rule applies only to storages.
+    let keeps = if schedule.storage.is_empty() {
+        words::KEEPS_LOCALLY.to_owned()
+    } else {
+        words::keeps(schedule.keep)
+    };
     let mut facts = vec![
         (words::RUNS, words::runs(schedule)),
         (words::CLUSTERS, names.join(", ")),
         (words::STORED_IN, storages),
-        (words::KEEPS, words::keeps(schedule.keep)),
+        (words::KEEPS, keeps),
     ];
     let leaving: usize = schedule
         .clusters

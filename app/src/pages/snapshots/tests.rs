@@ -14,6 +14,7 @@ fn snapshot(id: &str, cluster: &str, seconds: u64, is_file: bool) -> SnapshotRow
         at: at(seconds),
         bytes: is_file.then_some(412_300_000),
         is_file,
+        is_safety_copy: false,
         check: if is_file {
             SnapshotCheck::Verified
         } else {
@@ -198,4 +199,15 @@ fn snapshot_that_only_loads_is_not_called_restorable() {
         assert!(sealed.contains(expected), "{expected}: {sealed}");
     }
     assert!(!page(Some("keys")).contains("Decrypts"));
+}
+
+#[test]
+fn safety_copy_is_labelled() {
+    let mut snapshots = [
+        snapshot("s-2", "blue", 20, true),
+        snapshot("s-1", "blue", 10, true),
+    ];
+    snapshots[0].is_safety_copy = true;
+    let html = page(AccessRole::Admin, &snapshots);
+    assert_eq!(html.matches(words::SAFETY_COPY).count(), 1, "{html}");
 }
