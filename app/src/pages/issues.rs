@@ -78,8 +78,10 @@ struct IssueRow {
 
 fn issues(fleet: &[ClusterSummary], console: &[Issue], outages: &[Issue]) -> Vec<IssueRow> {
     // The server sends only the outages that the user may see.
-    merge(issues_by_severity(fleet, console), outages, |_| true)
-        .into_iter()
+    let mut all = merge(issues_by_severity(fleet, console), outages, |_| true);
+    // A cluster that does not serve comes before the older failures that led to it.
+    all.sort_by_key(|(_, issue)| std::cmp::Reverse((issue.severity, issue.code.is_outage())));
+    all.into_iter()
         .map(|(name, issue)| {
             let cluster = fleet
                 .iter()

@@ -2,7 +2,7 @@
 //! server checks the permission again.
 
 use leptos::prelude::*;
-use quorate_model::{ClusterView, Permission, PolicyState, Verb};
+use quorate_model::{ClusterView, Permission, PolicyState, Verb, Verdict};
 
 use super::live_cluster::LiveCluster;
 use crate::{
@@ -21,6 +21,10 @@ pub fn policy(cluster: LiveCluster, is_in_banner: bool) -> AnyView {
 
 fn line(view: &ClusterView, session: Option<&UserSession>, is_in_banner: bool) -> Option<AnyView> {
     let policy = view.policy.as_ref()?;
+    // Its proposal cannot run now, and would compete with the advice of the banner.
+    if policy.state == PolicyState::Proposed && view.verdict == Verdict::NoQuorum && !is_in_banner {
+        return None;
+    }
     let mut controls = Vec::new();
     let is_linked = |id: &String| is_in_banner || view.plan.iter().any(|plan| plan.id == *id);
     if let Some(id) = policy.plan.as_ref().filter(|id| !is_linked(id)) {
