@@ -212,6 +212,23 @@ async fn password_guessing_is_throttled_and_audited() {
 }
 
 #[tokio::test]
+async fn invitation_ends_when_its_creator_is_no_administrator() {
+    let fixture = AccountFixture::open().await;
+    let accounts = &fixture.control.accounts;
+    let root = fixture.create_account("root", AccessRole::Admin).await;
+    let ada = fixture.create_account("ada", AccessRole::Admin).await;
+    let admin = || everywhere(&[AccessRole::Admin]);
+    let (_, by_ada) = accounts.create(&ada, "bob", admin()).await.unwrap();
+    let (_, by_root) = accounts.create(&root, "eve", admin()).await.unwrap();
+    for (role, works) in [(AccessRole::Admin, true), (AccessRole::Operator, false)] {
+        let grants = everywhere(&[role, AccessRole::Auditor]);
+        accounts.set_grants(&root, "ada", grants).await.unwrap();
+        assert_eq!(accounts.of_link(&by_ada).await.unwrap().is_some(), works);
+        assert!(accounts.of_link(&by_root).await.unwrap().is_some());
+    }
+}
+
+#[tokio::test]
 async fn invitation_ends_with_either_account() {
     let fixture = AccountFixture::open().await;
     let accounts = &fixture.control.accounts;

@@ -116,6 +116,9 @@ impl AccountTable {
                 .bind(id)
                 .execute(&mut *transaction)
                 .await?;
+            if !administers {
+                end_links_made_by(&mut transaction, id).await?;
+            }
             transaction.commit().await.map(|()| true)
         };
         write
@@ -136,7 +139,6 @@ impl AccountTable {
     /// Disabling also ends the account's sessions and one-time links; false if no administrator
     /// would remain.
     pub(crate) async fn set_disabled(&self, id: &str, disabled: bool) -> Result<bool> {
-        let person = local_person(id);
         let write = async {
             let mut transaction = self.0.begin().await?;
             if disabled && !administrator_left(&mut *transaction, id).await? {
@@ -153,11 +155,7 @@ impl AccountTable {
                     .execute(&mut *transaction)
                     .await?;
                 end_links(&mut transaction, id).await?;
-                // Its owner knows these links, and could come back through one.
-                query("UPDATE links SET expires_at = 0 WHERE made_by = ? AND used_at IS NULL")
-                    .bind(&person)
-                    .execute(&mut *transaction)
-                    .await?;
+                end_links_made_by(&mut transaction, id).await?;
             }
             transaction.commit().await.map(|()| true)
         };
@@ -294,6 +292,16 @@ async fn insert_link(
 async fn end_links(connection: &mut Connection, account: &str) -> sqlx::Result<()> {
     query("UPDATE links SET expires_at = 0 WHERE account = ?")
         .bind(account)
+        .execute(connection)
+        .await
+        .map(|_| ())
+}
+
+/// For an account that no longer manages access: its owner knows these links, and could come back through one.
+async fn end_links_made_by(connection: &mut Connection, account: &str) -> sqlx::Result<()> {
+    let person = local_person(account);
+    query("UPDATE links SET expires_at = 0 WHERE made_by = ? AND used_at IS NULL")
+        .bind(&person)
         .execute(connection)
         .await
         .map(|_| ())
