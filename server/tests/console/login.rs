@@ -222,6 +222,26 @@ async fn login_is_private_audited_and_ends_with_logout() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn logout_without_a_role_is_final() {
+    let console = Running::start().await;
+    let terminal = Terminal::signed_in(&console, &console.session(AccessRole::Viewer).await).await;
+    let token = terminal.token().unwrap();
+    let accounts = &console.control.accounts;
+    let machine = console.control.access.command_line_operator();
+    accounts
+        .set_grants(&machine, "viewer", Vec::new())
+        .await
+        .unwrap();
+    terminal.expect(0, "logout").await;
+    let viewer = everywhere(&[AccessRole::Viewer]);
+    accounts
+        .set_grants(&machine, "viewer", viewer)
+        .await
+        .unwrap();
+    assert_eq!(read_status(&console.address, &token).await, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn saved_token_goes_only_to_its_url() {
     let console = Running::start().await;
     let terminal = Terminal::signed_in(&console, &console.session(AccessRole::Admin).await).await;

@@ -265,21 +265,10 @@ impl Access {
         let owner: LoginOwner = record
             .and_then(|mut record| serde_json::from_value(record.data.remove(OWNER)?).ok())
             .ok_or(ControlError::LoginEnded)?;
-        let KnownGrants::Grants(mut grants) = self.known_grants(&owner.actor.key()).await? else {
-            return Err(ControlError::LoginEnded);
-        };
-        if self.role_mapping.is_some() {
-            // Local accounts no longer sign in after a change of the mode.
-            if matches!(
-                owner.actor.means,
-                AuthMethod::Password | AuthMethod::SignInLink
-            ) {
-                return Err(ControlError::LoginEnded);
-            }
-            // A proxy may grant less to one device than to another. The login gains nothing from the others.
-            grants.retain(|grant| is_covered(&owner.grants, grant));
-        }
+        let grants = self.login_grants(&owner).await?;
         if grants.is_empty() {
+            // `quorate logout` relies on this answer, so the login must not return with a role.
+            self.sessions.delete(&hash).await?;
             return Err(ControlError::LoginEnded);
         }
         let mut operator = Operator {
@@ -293,5 +282,23 @@ impl Access {
         };
         operator.source = operator.source();
         Ok(operator)
+    }
+
+    async fn login_grants(&self, owner: &LoginOwner) -> Result<Vec<Grant>> {
+        let KnownGrants::Grants(mut grants) = self.known_grants(&owner.actor.key()).await? else {
+            return Ok(Vec::new());
+        };
+        if self.role_mapping.is_some() {
+            // Local accounts no longer sign in after a change of the mode.
+            if matches!(
+                owner.actor.means,
+                AuthMethod::Password | AuthMethod::SignInLink
+            ) {
+                return Ok(Vec::new());
+            }
+            // A proxy may grant less to one device than to another. The login gains nothing from the others.
+            grants.retain(|grant| is_covered(&owner.grants, grant));
+        }
+        Ok(grants)
     }
 }
