@@ -66,7 +66,7 @@ impl ServerArgs {
                 "you are not signed in; run `quorate login {url}`, or set QUORATE_TOKEN in a script{sudo}"
             );
         };
-        let minutes = minutes_left(&login);
+        let minutes = login.minutes_left();
         if (1..=WARNING_MINUTES).contains(&minutes) {
             output::print_error(format!(
                 "quorate: your login ends in {minutes} min; run `quorate login` before a longer job"
@@ -82,8 +82,7 @@ impl ServerArgs {
 
     /// For commands that also work without a server: `None` unless there is a token or a login.
     pub fn optional_client(&self) -> anyhow::Result<Option<ApiClient>> {
-        let is_valid = |login: SavedLogin| login.token.is_some() && minutes_left(&login) > 0;
-        let has_token = api_token().is_some() || self.login().is_ok_and(is_valid);
+        let has_token = api_token().is_some() || self.login().is_ok_and(|login| login.is_valid());
         has_token.then(|| self.client()).transpose()
     }
 
@@ -137,13 +136,6 @@ pub(crate) fn connect(
 pub(crate) fn api_token() -> Option<String> {
     let token = std::env::var_os("QUORATE_TOKEN")?;
     Some(token.to_string_lossy().trim().to_owned()).filter(|token| !token.is_empty())
-}
-
-fn minutes_left(login: &SavedLogin) -> u64 {
-    login
-        .expires_at
-        .since(quorate_clock::now())
-        .div_ceil(60_000)
 }
 
 fn read_authorities(path: Option<&Path>) -> anyhow::Result<Option<String>> {

@@ -32,7 +32,7 @@ impl LoginArgs {
         self.execute().await.unwrap_or_else(|error| error.print())
     }
 
-    /// An earlier token of this server stays valid, because a running command may use it.
+    /// An earlier token of this server stays valid until the logout, because a running request may use it.
     async fn execute(self) -> Result<Exit, CtlError> {
         let mut login =
             select_login(self.url.as_deref(), self.ca_file.as_deref()).map_err(misused)?;
@@ -44,7 +44,7 @@ impl LoginArgs {
         login.token = Some(token.access_token);
         login.expires_at = quorate_clock::now().plus_ms(token.expires_in.saturating_mul(1_000));
         saved_logins::update(|logins| {
-            logins.retain(|saved| saved.url != url);
+            logins.retain(|saved| saved.url != url || saved.is_valid());
             logins.insert(0, login);
         })
         .map_err(misused)?;
@@ -111,28 +111,37 @@ impl LogoutArgs {
         warn_of_api_token();
         let login = select_login(self.url.as_deref(), None).map_err(misused)?;
         let url = login.url;
-        let Some(token) = login.token else {
+        let logins = saved_logins::read().map_err(misused)?;
+        let tokens: Vec<String> = logins
+            .into_iter()
+            .filter(|saved| saved.url == url)
+            .filter_map(|saved| saved.token)
+            .collect();
+        if tokens.is_empty() {
             output::print(format!("You are not signed in to {url}."));
             return Ok(Exit::Done);
-        };
+        }
         // Each of the two must happen even if the other fails.
         let deleted = saved_logins::update(|logins| {
             for saved in logins.iter_mut().filter(|saved| saved.url == url) {
                 saved.token = None;
             }
         });
-        let client = connect(&url, &token, login.authorities.as_deref()).map_err(misused)?;
-        let ended = client.post(&EndLogin {}, &EmptyRequest {}).await;
-        deleted.map_err(misused)?;
-        match ended {
-            Ok(_) => {}
-            Err(ClientError::Problem(problem)) if problem.code == "login-ended" => {}
-            Err(error) => {
-                output::print_error(format!(
-                    "quorate: the token is deleted here, but may still be valid; end its session at {url}access?section=sessions"
-                ));
-                return Err(error.into());
+        let mut failure = None;
+        for token in tokens {
+            let client = connect(&url, &token, login.authorities.as_deref()).map_err(misused)?;
+            match client.post(&EndLogin {}, &EmptyRequest {}).await {
+                Ok(_) => {}
+                Err(ClientError::Problem(problem)) if problem.code == "login-ended" => {}
+                Err(error) => failure = Some(error),
             }
+        }
+        deleted.map_err(misused)?;
+        if let Some(error) = failure {
+            output::print_error(format!(
+                "quorate: the token is deleted here, but may still be valid; end its session at {url}access?section=sessions"
+            ));
+            return Err(error.into());
         }
         output::print(format!("Signed out of {url}."));
         Ok(Exit::Done)

@@ -1,4 +1,4 @@
-//! The private file in which `quorate login` keeps one login for each server.
+//! The private file in which `quorate login` keeps the last login for each server, and all that are still valid.
 
 use std::{
     fs::DirBuilder,
@@ -23,6 +23,17 @@ pub struct SavedLogin {
     pub token: Option<String>,
     /// By the clock of this machine.
     pub expires_at: Timestamp,
+}
+
+impl SavedLogin {
+    pub fn minutes_left(&self) -> u64 {
+        self.expires_at.since(quorate_clock::now()).div_ceil(60_000)
+    }
+
+    /// As far as this machine knows.
+    pub fn is_valid(&self) -> bool {
+        self.token.is_some() && self.minutes_left() > 0
+    }
 }
 
 /// Newest first. A damaged file counts as empty, so that the next login replaces it.

@@ -100,9 +100,15 @@ impl Terminal {
 
     async fn signed_in(console: &Running, session: &str) -> Self {
         let terminal = Self::new();
-        let line = format!("login {}", console.address);
-        exits_with(0, terminal.answer(&line, console, session, "approve").await).await;
+        terminal.log_in(console, session).await;
         terminal
+    }
+
+    /// Returns the token.
+    async fn log_in(&self, console: &Running, session: &str) -> String {
+        let line = format!("login {}", console.address);
+        exits_with(0, self.answer(&line, console, session, "approve").await).await;
+        self.token().unwrap()
     }
 
     /// Runs `line`, and decides about the code that it prints.
@@ -239,6 +245,26 @@ async fn logout_without_a_role_is_final() {
         .await
         .unwrap();
     assert_eq!(read_status(&console.address, &token).await, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn logout_ends_all_logins_of_its_terminal() {
+    let console = Running::start().await;
+    let session = console.session(AccessRole::Viewer).await;
+    let terminal = Terminal::new();
+    let first = terminal.log_in(&console, &session).await;
+    let second = terminal.log_in(&console, &session).await;
+    let elsewhere = log_in(&console.address, &session).await;
+    assert_eq!(read_status(&console.address, &first).await, 200);
+    terminal.expect(0, "logout").await;
+    for (token, expected) in [(first, 401), (second, 401), (elsewhere, 200)] {
+        assert_eq!(read_status(&console.address, &token).await, expected);
+    }
+    assert!(
+        !std::fs::read_to_string(terminal.file())
+            .unwrap()
+            .contains("qt_")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
