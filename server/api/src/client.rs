@@ -104,7 +104,7 @@ impl<T> Deref for Received<T> {
 pub struct ApiClient {
     http: reqwest::Client,
     base: Url,
-    token: Secret,
+    token: Box<dyn Fn() -> Secret + Send + Sync>,
     show_step_up: Option<fn(&str)>,
 }
 
@@ -131,9 +131,16 @@ impl ApiClient {
         Ok(Self {
             http,
             base,
-            token,
+            token: Box::new(move || token.clone()),
             show_step_up: None,
         })
+    }
+
+    /// For a token that can be replaced while the client is in use. Each request calls `token`.
+    #[must_use]
+    pub fn with_token_source(mut self, token: impl Fn() -> Secret + Send + Sync + 'static) -> Self {
+        self.token = Box::new(token);
+        self
     }
 
     /// Makes a request that needs a step-up wait for it. `show` gets the URL that the person must open.
@@ -272,7 +279,7 @@ impl ApiClient {
         Ok(if E::IS_PUBLIC {
             request
         } else {
-            request.bearer_auth(self.token.reveal())
+            request.bearer_auth((self.token)().reveal())
         })
     }
 

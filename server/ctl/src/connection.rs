@@ -1,6 +1,9 @@
 //! The server that a command uses: its URL, the token and the certificate authorities.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    sync::Once,
+};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
@@ -66,13 +69,8 @@ impl ServerArgs {
                 "you are not signed in; run `quorate login {url}`, or set QUORATE_TOKEN in a script{sudo}"
             );
         };
-        let minutes = login.minutes_left();
-        if (1..=WARNING_MINUTES).contains(&minutes) {
-            output::print_error(format!(
-                "quorate: your login ends in {minutes} min; run `quorate login` before a longer job"
-            ));
-        }
         let client = connect(&login.url, token, login.authorities.as_deref())?;
+        let client = client.with_token_source(newest_token(login));
         Ok(client.with_step_up(|url| {
             output::print_error(format!(
                 "quorate: waiting for you to confirm your identity at {url}"
@@ -88,6 +86,28 @@ impl ServerArgs {
 
     fn login(&self) -> anyhow::Result<SavedLogin> {
         select_login(self.url.as_deref(), self.ca_file.as_deref())
+    }
+}
+
+/// Lets a long command go on with a later login of the same person, and asks for one in time.
+fn newest_token(first: SavedLogin) -> impl Fn() -> Secret + Send + Sync + 'static {
+    let warning = Once::new();
+    move || {
+        let logins = saved_logins::read().unwrap_or_default();
+        let login = logins
+            .iter()
+            .find(|login| login.url == first.url && login.name == first.name && login.is_valid())
+            .unwrap_or(&first);
+        let minutes = login.minutes_left();
+        if (1..=WARNING_MINUTES).contains(&minutes) {
+            warning.call_once(|| {
+                output::print_error(format!(
+                    "quorate: your login ends in {minutes} min; `quorate login {}` renews it, also for running commands",
+                    login.url
+                ));
+            });
+        }
+        Secret::new(login.token.clone().unwrap_or_default())
     }
 }
 

@@ -41,6 +41,7 @@ impl LoginArgs {
         // Fails before the person goes to the browser.
         saved_logins::update(|_| {}).map_err(misused)?;
         let token = wait_for_token(&client).await?;
+        login.name.clone_from(&token.name);
         login.token = Some(token.access_token);
         login.expires_at = quorate_clock::now().plus_ms(token.expires_in.saturating_mul(1_000));
         saved_logins::update(|logins| {

@@ -20,6 +20,8 @@ pub struct SavedLogin {
     pub url: String,
     /// Additional certificate authorities, as PEM.
     pub authorities: Option<String>,
+    /// The person who has approved it.
+    pub name: String,
     pub token: Option<String>,
     /// By the clock of this machine.
     pub expires_at: Timestamp,

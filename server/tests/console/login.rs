@@ -268,6 +268,38 @@ async fn logout_ends_all_logins_of_its_terminal() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn running_command_goes_on_with_next_login_of_its_person() {
+    let console = Running::start().await;
+    let session = console.session(AccessRole::Operator).await;
+    let terminal = Terminal::new();
+    let first = terminal.log_in(&console, &session).await;
+    let mut saved: Value =
+        serde_json::from_slice(&std::fs::read(terminal.file()).unwrap()).unwrap();
+    saved[0]["expires_at"] = json!(console.control.now().plus_ms(30 * 60_000));
+    std::fs::write(terminal.file(), saved.to_string()).unwrap();
+    let warning = terminal.expect(0, "ctl clusters").await;
+
+    let script = terminal.0.path().join("job");
+    let text = r#"echo started; while [ -e "$0" ]; do sleep 0.1; done"#;
+    std::fs::write(&script, text).unwrap();
+    let line = format!(
+        "ctl maintenance run sim n4 --reason patch --expect nothing -- sh {}",
+        script.display()
+    );
+    let mut job = terminal.spawn(&[], &line);
+    last_word(job.stdout.as_mut().unwrap(), "started").await;
+    let renewal = terminal.answer(advised(&warning), &console, &session, "approve");
+    exits_with(0, renewal.await).await;
+    // This person could not end the maintenance.
+    let viewer = console.session(AccessRole::Viewer).await;
+    terminal.log_in(&console, &viewer).await;
+    let end = console.call("POST", "/api/v1/logout").bearer_auth(first);
+    assert_eq!(status(end.json(&json!({}))).await, 200);
+    std::fs::remove_file(script).unwrap();
+    exits_with(0, job).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn saved_token_goes_only_to_its_url() {
     let console = Running::start().await;
     let terminal = Terminal::signed_in(&console, &console.session(AccessRole::Admin).await).await;
