@@ -5,7 +5,7 @@ use quorate_domain::text;
 use quorate_model::Problem;
 use reqwest::StatusCode;
 
-use crate::{exit::Exit, output};
+use crate::{connection::api_token, exit::Exit, output};
 
 #[derive(Debug)]
 pub enum CtlError {
@@ -60,6 +60,8 @@ impl CtlError {
                 print_cause(&format!("cannot connect: {text}"));
                 output::print_error(if text.contains("UnknownIssuer") {
                     "quorate: set QUORATE_CA_FILE to the certificate of the authority that signed the server's certificate"
+                } else if api_token().is_some() {
+                    "quorate: check that the server is running at this URL; QUORATE_TOKEN goes to QUORATE_URL, not to the server of a login"
                 } else {
                     "quorate: check that the server is running at this URL; `quorate login URL` or QUORATE_URL selects another"
                 });

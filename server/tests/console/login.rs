@@ -316,6 +316,12 @@ async fn saved_token_goes_only_to_its_url() {
     let viewer = console.token(AccessRole::Viewer).await;
     let variables = [("QUORATE_URL", address), ("QUORATE_TOKEN", viewer.as_str())];
     exits_with(7, terminal.spawn(&variables, "ctl audit")).await;
+    let variables = [("QUORATE_URL", "http://127.0.0.1:1/"), variables[1]];
+    let printed = exits_with(6, terminal.spawn(&variables, "ctl audit")).await;
+    assert!(
+        printed.contains("QUORATE_URL") && !printed.contains("`quorate login"),
+        "{printed}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
