@@ -4,7 +4,7 @@ use std::{os::unix::fs::PermissionsExt as _, path::PathBuf, process::Stdio, time
 
 use quorate_control::{ControlError, everywhere};
 use quorate_domain::approval::Rule;
-use quorate_model::{AccessRole, ClusterSelector, Secret, Source, Verb, audit::Outcome};
+use quorate_model::{AccessRole, Action, ClusterSelector, Secret, Source, Verb, audit::Outcome};
 use quorate_test_console::console::{Form as _, Running, client, cookie, json as body_of};
 use quorate_test_support::fake_clock::FakeClock;
 use reqwest::{RequestBuilder, Response};
@@ -88,6 +88,39 @@ pub async fn read_status(address: &str, token: &str) -> u16 {
             .bearer_auth(token),
     )
     .await
+}
+
+/// A change that a new login has requested, and that waits for its step-up.
+pub struct LoginChange {
+    pub token: String,
+    pub step_up_page: String,
+    request: RequestBuilder,
+}
+
+impl LoginChange {
+    pub async fn ask(console: &Running, session: &str, action: &Action) -> Self {
+        let token = log_in(&console.address, session).await;
+        let in_browser = change_body(console, action, "k-1").await;
+        let mut body = json!(action);
+        for field in ["fingerprint", "reason"] {
+            body[field] = in_browser["change"][field].clone();
+        }
+        let request = console
+            .call("POST", "/api/v1/clusters/sim/changes")
+            .bearer_auth(&token)
+            .json(&body);
+        let problem = body_of(request.try_clone().unwrap().send().await.unwrap()).await;
+        assert_eq!(problem["code"], "step-up-needed", "{problem}");
+        Self {
+            token,
+            step_up_page: format!("/step-up/{}", problem["step_up"].as_str().unwrap()),
+            request,
+        }
+    }
+
+    pub async fn repeat(&self) -> u16 {
+        status(self.request.try_clone().unwrap()).await
+    }
 }
 
 /// A user's shell, with a configuration directory of its own.

@@ -21,8 +21,8 @@ use serde_json::json;
 pub(crate) use self::pending::PendingLogins;
 use super::{access::KnownGrants, tokens::is_covered};
 use crate::{
-    Access, ControlError, Operator, Result, SIGNED_ON, SessionRecord, SignIn, base::detached,
-    milliseconds, secrets,
+    Access, ControlError, Operator, Result, SIGNED_ON, SessionRecord, Sessions, SignIn,
+    base::detached, milliseconds, secrets,
 };
 
 pub const LOGIN_LIFE: Duration = Duration::from_secs(12 * 60 * 60);
@@ -252,6 +252,33 @@ impl SignIn {
 /// The source of the entry is the terminal. This names the browser.
 fn decided_in(browser: &Operator) -> serde_json::Value {
     json!({ "browser_session": browser.source().session })
+}
+
+impl Sessions {
+    /// Gives the logins that belong to the provider's session `sid` the `claims` of the session that has
+    /// replaced it, because a sign-out names only that one. Returns their hashes.
+    ///
+    /// # Errors
+    /// `Store`.
+    pub async fn move_logins(
+        &self,
+        person: &str,
+        sid: Option<&str>,
+        claims: &serde_json::Value,
+    ) -> Result<Vec<String>> {
+        let mut moved = Vec::new();
+        for mut stored in self.table.list(Some(person)).await? {
+            if is_login(&stored.hash)
+                && let Some(own) = stored.record.data.get_mut(SIGNED_ON)
+                && own.get("sid").and_then(serde_json::Value::as_str) == sid
+            {
+                own.clone_from(claims);
+                self.update(&stored.hash, stored.record).await?;
+                moved.push(stored.hash);
+            }
+        }
+        Ok(moved)
+    }
 }
 
 impl Access {

@@ -94,6 +94,7 @@ const READ_ONLY: &[&str] = &[
     "access.reported_groups",
     "sessions.insert",
     "sessions.update",
+    "sessions.move_logins",
     "sessions.load",
     "sessions.is_valid",
     "sessions.delete",

@@ -392,13 +392,17 @@ async fn refresh_session(
     let person = ProviderUser {
         // A fresh sign-in proves the user's presence, but does not extend the session.
         until: person.until.min(before.until),
-        sid: person.sid.or(before.sid),
+        sid: person.sid.or_else(|| before.sid.clone()),
         ..person
     };
     let source = operator.source.clone();
     let now = access.external_operator(person.actor(), &person.groups, source, None);
     access.save_groups(&now, &person.groups).await;
     let claims = serde_json::to_value(&person).map_err(|_| HttpError::internal())?;
+    let stored = &console.control.sessions;
+    let logins = stored
+        .move_logins(&operator.key(), before.sid.as_deref(), &claims)
+        .await?;
     let roles = Value::String(sessions::roles(&now.grants));
     let more = vec![(sessions::SIGNED_ON, claims), (sessions::ROLES, roles)];
     let renewed = rotate_session(console, session, operator, more).await?;
@@ -406,6 +410,9 @@ async fn refresh_session(
     // sign-out.
     if oidc.has_signed_out(&person, request.began) {
         session.flush().await?;
+        for login in logins {
+            stored.delete(&login).await?;
+        }
         return Ok(None);
     }
     Ok(Some(Operator {

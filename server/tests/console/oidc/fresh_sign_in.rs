@@ -4,7 +4,10 @@ use quorate_model::{Action, Verb, audit::Outcome};
 use quorate_test_console::console::{Events, cookie};
 
 use super::{OidcSetup, SOON, location, parameter, provider::now, session_of};
-use crate::step_up::{change_body, rules, step_up_page};
+use crate::{
+    login::{LoginChange, read_status},
+    step_up::{change_body, rules, step_up_page},
+};
 
 fn transfer() -> Action {
     Action::Transfer {
@@ -208,4 +211,21 @@ async fn fresh_sign_in_uses_its_new_groups() {
     let after = session_of(&refused).expect("a new session id");
     let page = setup.console.get("/clusters/sim").header("cookie", &after);
     assert_eq!(page.send().await.unwrap().status(), 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fresh_sign_in_confirms_for_login_and_its_logout_ends_it() {
+    let setup = OidcSetup::start().await;
+    let console = &setup.console;
+    console.control.step_up.set_rules(rules(Verb::Transfer));
+    let session = setup.session().await;
+    let change = LoginChange::ask(console, &session, &transfer()).await;
+    setup.set_fresh_sign_in(&["ops"]);
+    let (back, cookies) = setup.sign_in_again(&session, &change.step_up_page).await;
+    assert_eq!(setup.follow_callback(&back, &cookies).await.status(), 200);
+    assert!(console.cluster.sent().is_empty());
+    assert_eq!(change.repeat().await, 202);
+    let logout = setup.logout_token_for("s-2");
+    assert_eq!(setup.send_logout_token(&logout).await, 200);
+    assert_eq!(read_status(&console.address, &change.token).await, 401);
 }
