@@ -15,6 +15,8 @@ use quorate_test_console::console::{CLUSTER, Form as _, Running, cookie, json as
 use reqwest::Response;
 use serde_json::{Value, json};
 
+use crate::login::LoginChange;
+
 const PASSWORD: &str = "kelp violin tundra";
 pub const ORIGIN: &str = "https://raft.example";
 pub const HOST: &str = "raft.example";
@@ -194,9 +196,7 @@ async fn password_confirms_removal_and_rotates_session() {
     assert_eq!(outcomes, [Some(Outcome::Failed), Some(Outcome::Succeeded)]);
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn added_passkey_confirms_a_removal() {
-    let mut browser = Browser::start().await;
+async fn add_passkey(browser: &mut Browser) -> Authenticator {
     let mut device = Authenticator::new(b"device-1");
     let origin = Said::at(ORIGIN, HOST);
     let begun = browser
@@ -218,6 +218,31 @@ async fn added_passkey_confirms_a_removal() {
     assert_eq!(location(&added), "/access/passkeys?done=added");
     let html = browser.get("/access/passkeys").await.text().await.unwrap();
     assert!(html.contains("my laptop"), "{html}");
+    device
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn passkey_confirms_for_login() {
+    let mut browser = Browser::start().await;
+    let mut device = add_passkey(&mut browser).await;
+    let change = LoginChange::ask(&browser.console, &browser.cookie, &remove()).await;
+    let page = &change.step_up_page;
+    let html = browser.get(page).await.text().await.unwrap();
+    let answer = device.signs(&attribute(&html, "data-challenge"), &Said::at(ORIGIN, HOST));
+    let signed = used(&device, &answer);
+    assert_eq!(
+        browser.post_form(page, &fields(&signed)).await.status(),
+        200
+    );
+    assert!(browser.console.cluster.sent().is_empty());
+    assert_eq!(change.repeat().await, 202);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn added_passkey_confirms_a_removal() {
+    let mut browser = Browser::start().await;
+    let mut device = add_passkey(&mut browser).await;
+    let origin = Said::at(ORIGIN, HOST);
 
     let step_up_page = step_up_page(browser.request_removal("k-1").await).await;
     let html = browser.get(&step_up_page).await.text().await.unwrap();
