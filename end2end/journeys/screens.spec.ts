@@ -103,6 +103,7 @@ for (const [naming, stem] of Object.entries(NAMINGS)) {
       const plan = await page.getByRole("link", { name: "Review plan" }).getAttribute("href");
       const member = await cluster.row(failing.member(3)).getByRole("rowheader").getByRole("link").first().getAttribute("href");
       await check("dead-voter", { plan: plan!, member: `${failing.path}${member}`, host: `/hosts/${failing.host(3)}` });
+      await expect(banner.getByRole("link", { name: "Review plan" })).toHaveAttribute("href", plan!);
     });
 
     await test.step("no quorum", async () => {

@@ -1,10 +1,12 @@
 //! What the server shows on the list of hosts and on the page of one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_control::{Control, ControlError, Operator};
 use quorate_domain::{activity, member_history::is_about};
-use quorate_model::{ClusterName, ClusterSummary, HostRow, is_same_host, normalize_host};
+use quorate_model::{
+    ClusterName, ClusterSummary, HostRow, Plan, Task, is_same_host, normalize_host,
+};
 
 use super::{
     PageState, Topic,
@@ -31,6 +33,7 @@ pub(super) async fn prepare(control: &Control, operator: &Operator, topic: &Topi
 pub(super) fn list(control: &Control, operator: &Operator, filter: &str) -> PageState {
     let mut counts = control.maintenance.host_list(operator, filter);
     let mut rows = std::mem::take(&mut counts.rows);
+    add_plans(&mut rows, &control.plans.open(operator));
     for row in &mut rows {
         row.verdicts.clear();
         row.summary.reason = None;
@@ -52,7 +55,9 @@ pub(super) async fn page(
     operator: &Operator,
     name: &str,
 ) -> Result<PageState, ControlError> {
-    let rows = [control.maintenance.host(operator, name)?];
+    let mut rows = [control.maintenance.host(operator, name)?];
+    let plans = control.plans.open(operator);
+    add_plans(&mut rows, &plans);
     let host = &rows[0].summary;
     let fleet = clusters(control, operator, &rows);
     let (mut events, mut installations) = (Vec::new(), Vec::new());
@@ -87,7 +92,6 @@ pub(super) async fn page(
     events.sort_by_key(|event| std::cmp::Reverse(event.id));
     events.truncate(SHOWN_EVENTS);
     let mut maintenance = control.maintenance.open(operator);
-    let plans = control.plans.open(operator);
     maintenance.retain(|open| {
         // The maintenance of an open plan ends with its step.
         plans
@@ -111,6 +115,25 @@ pub(super) async fn page(
         host_content: serde_json::to_value(content).ok(),
         ..PageState::default()
     })
+}
+
+/// Gives each host the open or proposed plans that take its members out.
+fn add_plans(rows: &mut [HostRow], plans: &[Plan]) {
+    let mut by_member = BTreeMap::new();
+    for plan in plans {
+        for step in &plan.steps {
+            if let (Task::Remove | Task::Demote, Some(member)) = (&step.task, &step.member_id) {
+                by_member.insert((plan.cluster.clone(), member.clone()), plan);
+            }
+        }
+    }
+    for row in rows {
+        for member in &row.summary.members {
+            if let Some(plan) = by_member.get(&(member.cluster.clone(), member.id.clone())) {
+                row.plans.insert(member.cluster.clone(), plan.id.clone());
+            }
+        }
+    }
 }
 
 /// The clusters on these hosts, for their rings, by name.

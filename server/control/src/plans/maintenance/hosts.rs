@@ -257,17 +257,6 @@ impl<'a> HostSurvey<'a> {
         })
     }
 
-    fn plans(&self, host: &KnownHost) -> BTreeMap<ClusterName, String> {
-        let plans = host.members.iter().filter_map(|member| {
-            let monitor = self.service.monitor.clusters.get(&member.cluster)?;
-            let plan = monitor.state.read().work.plan.clone()?;
-            plan.leaving
-                .contains(&member.id)
-                .then(|| (member.cluster.clone(), plan.id))
-        });
-        plans.collect()
-    }
-
     fn row(&self, status: &HostStatus<'_>) -> HostRow {
         let host = status.host;
         let judged = self.judge(host);
@@ -357,7 +346,8 @@ impl<'a> HostSurvey<'a> {
             replace: status
                 .replace()
                 .and_then(|command| replace_refusal.map_or(Ok(command), Err)),
-            plans: self.plans(host),
+            // The page adds them: maintenance does not depend on plans.
+            plans: BTreeMap::new(),
         }
     }
 }
