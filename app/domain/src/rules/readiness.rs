@@ -56,6 +56,8 @@ pub struct SnapshotFacts {
     pub stored_in: Vec<String>,
     /// Quorate has its file, or has read a copy in a storage that it can still list.
     pub is_verified: bool,
+    /// The snapshots from this time on are encrypted to its keys. `None` if these are unknown.
+    pub same_keys_since: Option<Timestamp>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

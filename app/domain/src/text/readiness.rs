@@ -2,7 +2,8 @@
 
 use quorate_model::{
     ClusterView, Deployment, Installation, MemberId, Quorum, ReadinessCode, ReadinessItem,
-    ReadinessState, Registration, RestorableSnapshot, Timestamp, Verdict,
+    ReadinessState, Registration, RestorableSnapshot, RestoreLevel, RestoreTest, Timestamp,
+    Verdict,
 };
 
 use crate::text::{alternatives, duration, listed};
@@ -252,7 +253,11 @@ pub fn key_untested() -> String {
     "The snapshot is encrypted, and no restore test has shown that you have its key.".to_owned()
 }
 
-pub fn restores(snapshot: &RestorableSnapshot, tested_ms: Option<u64>) -> String {
+pub fn restores(
+    snapshot: &RestorableSnapshot,
+    passed: Option<&RestoreTest>,
+    now: Timestamp,
+) -> String {
     let keys = match (
         snapshot.origin.seal.as_deref(),
         snapshot.origin.seal_threshold,
@@ -261,8 +266,14 @@ pub fn restores(snapshot: &RestorableSnapshot, tested_ms: Option<u64>) -> String
         (Some(_), _) => " with the key of its seal".to_owned(),
         (None, _) => String::new(),
     };
-    let test = match tested_ms {
-        Some(age) => format!("A restore test passed {}.", ago(age)),
+    let test = match passed {
+        Some(test) if !keys.is_empty() && test.level < Some(RestoreLevel::Decrypts) => {
+            format!(
+                "A restore test passed {}, without unsealing.",
+                ago(now.since(test.at))
+            )
+        }
+        Some(test) => format!("A restore test passed {}.", ago(now.since(test.at))),
         None => "No restore test has run.".to_owned(),
     };
     format!("You can restore it{keys}, also if all members are lost. {test}")

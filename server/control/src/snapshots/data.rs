@@ -33,6 +33,9 @@ pub struct Snapshot {
     pub origin: Option<SnapshotOrigin>,
     /// Of the file on this machine, if it is encrypted.
     pub encrypted: Option<Digest>,
+    /// `None` unless this installation has taken it with `encrypt_to`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) keys: Option<SnapshotKeys>,
     /// Whether this machine has the content for download.
     pub here: bool,
     /// No key of this installation has signed it. Quorate neither relies on it nor deletes it.
@@ -48,6 +51,15 @@ pub struct Snapshot {
     /// The file on this machine.
     #[serde(skip)]
     pub(crate) file: Option<PathBuf>,
+}
+
+/// The public keys that a snapshot is encrypted to.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct SnapshotKeys {
+    pub(crate) digest: String,
+    /// All snapshots of the cluster from this time on have had them. So a restore test still counts after its
+    /// snapshot is deleted.
+    pub(crate) since: Timestamp,
 }
 
 /// A copy of a snapshot in object storage.

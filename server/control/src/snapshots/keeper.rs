@@ -6,11 +6,12 @@ use async_trait::async_trait;
 use quorate_database::free_bytes;
 use quorate_domain::text::{grouped, listed, size};
 use quorate_driver_api::{Exchange, SnapshotReceipt, SnapshotTarget};
-use quorate_model::PartOf;
+use quorate_model::{PartOf, Timestamp};
 use quorate_object_storage::Digest;
 
 use super::{
-    Occasion, copies::describe_copies, digest, schedules::schedule_of, settings::distinct_names,
+    Occasion, copies::describe_copies, data::SnapshotKeys, digest, schedules::schedule_of,
+    settings::distinct_names,
 };
 use crate::{
     ControlError, Result, Snapshot, SnapshotCopy, Snapshots,
@@ -20,6 +21,7 @@ use crate::{
         running::{Ending, RunningChange},
     },
     monitor::ClusterMonitor,
+    secrets,
 };
 
 const NEW_HISTORY: &str = " The cluster was restored or rebuilt since the previous snapshot, or has lost data. \
@@ -182,6 +184,33 @@ impl Snapshots {
         Ok((snapshot, begins_history))
     }
 
+    async fn keys_of_new(
+        &self,
+        running: &RunningChange,
+        at: Timestamp,
+    ) -> Result<Option<SnapshotKeys>> {
+        let present = self
+            .settings
+            .get()
+            .encrypt_to(running.monitor.scope().get());
+        let mut keys = distinct_names(present.iter().chain(running.snapshot_keys.iter()));
+        if keys.is_empty() {
+            return Ok(None);
+        }
+        keys.sort();
+        let digest = secrets::digest(&keys.join(" "));
+        let earlier = self
+            .snapshot_table
+            .of_cluster(running.monitor.name())
+            .await?;
+        let previous = earlier.into_iter().find(|snapshot| !snapshot.foreign);
+        let same = previous
+            .and_then(|snapshot| snapshot.keys)
+            .filter(|keys| keys.digest == digest);
+        let since = same.map_or(at, |keys| keys.since.min(at));
+        Ok(Some(SnapshotKeys { digest, since }))
+    }
+
     async fn add_row(
         &self,
         running: &RunningChange,
@@ -202,13 +231,16 @@ impl Snapshots {
         };
         let storage = change.map(|change| change.storage);
         let storage = storage.filter(|_| file.is_some()).unwrap_or_default();
+        let at = running.now();
+        let keys = self.keys_of_new(running, at).await?;
         let snapshot = Snapshot {
             id: running.id.0.clone(),
             cluster: running.monitor.name().clone(),
             change: running.id.clone(),
             schedule,
             plan,
-            at: running.now(),
+            at,
+            keys,
             bytes: receipt.bytes,
             sha256: receipt.sha256,
             index: receipt.index,

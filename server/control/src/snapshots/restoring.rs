@@ -62,6 +62,7 @@ impl Snapshots {
         if let Some(newest) = &newest {
             let unlisted = self.unlisted.lock();
             facts.is_verified = newest.here;
+            facts.same_keys_since = newest.keys.as_ref().map(|keys| keys.since);
             for copy in newest
                 .copies
                 .iter()

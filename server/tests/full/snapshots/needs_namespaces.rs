@@ -11,7 +11,7 @@ use std::{
 
 use axum::{Router, http::StatusCode, routing::put};
 use quorate_test_base::{tools, wait};
-use quorate_test_console::program::Program;
+use quorate_test_console::{object_storage::new_identity, program::Program};
 use quorate_test_support::{
     etcd,
     openbao::{Cluster, Seal, Shape},
@@ -232,4 +232,72 @@ async fn etcd_snapshot_loads_unless_it_is_damaged_or_of_another_cluster() {
     fetch.args(["snapshot", "fetch", id, "--cluster", "real", "--out", &out]);
     let fetched = super::run(fetch.args(["--config", &quorate.path("quorate.toml")]));
     assert!(fetched.contains("signature valid"), "{fetched}");
+}
+
+/// Waits for this state of the line `restore`, and returns the command of its step.
+async fn restore_step(quorate: &Program, state: &str) -> String {
+    let read = async || {
+        let all: Value = quorate
+            .get("/api/v1/clusters/real/readiness")
+            .await
+            .parse()
+            .unwrap();
+        all["items"][5].clone()
+    };
+    let line = wait::for_value(state, 30, read, |line: &Value| line["state"] == state).await;
+    line["next_steps"][0]["command"]
+        .as_str()
+        .unwrap_or_default()
+        .to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readiness_needs_templates_and_a_test_of_each_new_key() {
+    let shape = etcd::Shape {
+        has_peer_proxies: false,
+        ..etcd::Shape::default()
+    };
+    let cluster = etcd::start(shape).await;
+    let seed = &cluster.node("n1").client;
+    let block = format!("kind = 'etcd'\nseeds = [{seed:?}]\n[clusters.hosts]\nstop = 'true'\n");
+    let quorate = with_snapshot(&block, "", &[]).await;
+    let templates = restore_step(&quorate, "missing")
+        .await
+        .replace("REPLACE_WITH_START_COMMAND", "true")
+        .replace("REPLACE_WITH_DATA_DIRECTORY", "/var/lib/etcd");
+    let block = format!("[[clusters]]\nname = 'real'\n{block}{templates}\n");
+    quorate.reconfigure(&block).await;
+    restore_step(&quorate, "ready").await;
+    expect(
+        &mut test_latest(&quorate, "real", "etcd-3.6"),
+        Some("loads"),
+        None,
+    )
+    .await;
+
+    let take = ["snapshot", "real", "--reason", "a test", "--yes", "--wait"];
+    let schedule =
+        "[[snapshots.schedules]]\nname = 'yearly'\nclusters = ['real']\ncron = '0 0 1 7 *'";
+    for name in ["first.key", "second.key"] {
+        let file = quorate.path(name);
+        let key = new_identity(Path::new(&file));
+        quorate
+            .reconfigure(&format!("{block}{schedule}\nencrypt_to = ['{key}']\n"))
+            .await;
+        assert_eq!(quorate.ctl(&take).await.0, 0);
+        let step = restore_step(&quorate, "unknown")
+            .await
+            .replace("REPLACE_WITH_PROGRAM", "etcd-3.6")
+            .replace("REPLACE_WITH_KEY_FILE", &file);
+        // `command` adds the rest again.
+        let arguments: Vec<&str> = step
+            .split(' ')
+            .skip(2)
+            .take_while(|word| *word != "--config")
+            .collect();
+        expect(&mut command(&quorate, &arguments), Some("loads"), None).await;
+        restore_step(&quorate, "ready").await;
+        assert_eq!(quorate.ctl(&take).await.0, 0);
+        restore_step(&quorate, "ready").await;
+    }
 }

@@ -3,7 +3,7 @@
 use quorate_model::{
     Action, ClusterView, DAY_MS, Goal, IssueCode, NextStep, Plan, ReasonCode, RecoveryMethod,
     RecoveryOperation, RecoveryProcedure, Registration, RestorableSnapshot, RestoreFailure,
-    SnapshotOrigin, Verb,
+    RestoreTest, SnapshotOrigin, Verb,
 };
 
 use super::{Gap, Judged, ReadinessFacts, SnapshotFacts, missing, unknown};
@@ -175,29 +175,41 @@ impl<'a> ReadinessFacts<'a> {
         if self.situation.credential_created_at > Some(snapshot.at) {
             return Err(self.needs_snapshot(words::credential_is_newer()));
         }
-        let test = || text::run_restore_test(&view.name);
-        for code in [IssueCode::RestoreTestFailed, IssueCode::RestoreTestOverdue] {
-            if let Some(issue) = view.issue(code) {
-                return Err(missing(issue.text.clone(), test()));
-            }
+        let tests = &self.situation.state.memory.restore_tests;
+        if let Some((issue, test)) = view
+            .issue(IssueCode::RestoreTestFailed)
+            .zip(tests.newest.as_ref())
+        {
+            return Err(missing(
+                issue.text.clone(),
+                words::repeat_restore_test(&test.text),
+            ));
+        }
+        if let Some(issue) = view.issue(IssueCode::RestoreTestOverdue) {
+            return Err(missing(
+                issue.text.clone(),
+                text::run_restore_test(&view.name),
+            ));
         }
         machines?;
         self.require_known_permissions()?;
-        let passed = self
-            .situation
-            .state
-            .memory
-            .restore_tests
-            .newest_passed
-            .as_ref();
-        if snapshot.is_encrypted && passed.is_none() {
-            let can_test = view.kind.profile().best_restore_level.is_some();
-            return Err(unknown(words::key_untested(), can_test.then(test)));
+        let passed = tests.newest_passed.as_ref();
+        if snapshot.is_encrypted {
+            self.require_key(passed)?;
         }
-        Ok(words::restores(
-            &snapshot,
-            passed.map(|test| self.situation.now.since(test.at)),
-        ))
+        Ok(words::restores(&snapshot, passed, self.situation.now))
+    }
+
+    /// The test of a snapshot with other keys, or with none, proves nothing.
+    fn require_key(&self, passed: Option<&RestoreTest>) -> Judged<()> {
+        let view = self.view();
+        let step = match self.snapshots.same_keys_since {
+            Some(since) if passed.and_then(|test| test.snapshot_at) >= Some(since) => return Ok(()),
+            Some(_) => words::test_key(self.registration()),
+            None => words::take_snapshot(view),
+        };
+        let can_test = view.kind.profile().best_restore_level.is_some();
+        Err(unknown(words::key_untested(), can_test.then_some(step)))
     }
 
     fn recovery(&self, view: &ClusterView, snapshot: &RestorableSnapshot) -> Judged<Plan> {

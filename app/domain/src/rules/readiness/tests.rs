@@ -155,7 +155,7 @@ impl Prepared {
         let test = RestoreTest {
             cluster: "vault-eu".into(),
             snapshot: None,
-            snapshot_at: None,
+            snapshot_at: Some(self.newest[0].at),
             at: self.now,
             passed: failure.is_none(),
             level: None,
@@ -361,16 +361,29 @@ fn unusable_snapshot_asks_for_a_new_one() {
 
 #[test]
 fn only_a_restore_test_proves_the_key() {
-    let step = "quorate-restore-test@vault-eu";
-    assert_gap(&[Restore], Unknown, step, |site| {
-        site.newest[0].is_encrypted = true
-    });
-    assert_gap(&[Restore], Missing, step, |site| {
+    let encrypt = |site: &mut Prepared| {
+        site.newest[0].is_encrypted = true;
+        site.snapshots.same_keys_since = Some(site.newest[0].at);
+    };
+    assert_gap(&[Restore], Unknown, "--identity", encrypt);
+    assert_gap(&[Restore], Missing, "repeat that test", |site| {
         site.test_restore(Some(RestoreFailure::WrongKey))
     });
     assert_gap(&[], Ready, "", |site| {
-        site.newest[0].is_encrypted = true;
+        encrypt(site);
         site.test_restore(None);
+        site.newest[0].at = site.now;
+    });
+    // The keys are newer than the tested snapshot.
+    assert_gap(&[Restore], Unknown, "--identity", |site| {
+        site.test_restore(None);
+        site.newest[0].at = site.now;
+        encrypt(site);
+    });
+    // Its file was encrypted later.
+    assert_gap(&[Restore], Unknown, "ctl snapshot", |site| {
+        site.test_restore(None);
+        site.newest[0].is_encrypted = true;
     });
 }
 

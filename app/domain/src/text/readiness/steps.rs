@@ -8,7 +8,9 @@ use quorate_model::{
     MemberView, NextStep, PeerAddress, Registration,
 };
 
-use crate::text::{PLACEHOLDER, POD_ADD_BLOCK, Platform, command::argument, quoted};
+use crate::text::{
+    PLACEHOLDER, POD_ADD_BLOCK, POD_RESTORE_TEST, Platform, command::argument, quoted,
+};
 
 const REASON: &str = "--reason 'prepare for an emergency'";
 
@@ -363,6 +365,36 @@ pub fn take_snapshot(view: &ClusterView) -> NextStep {
         action: Some(Action::Snapshot),
         ..NextStep::command("Take a snapshot.", snapshot_command(view.name.as_str()))
     }
+}
+
+pub fn test_key(registration: &Registration) -> NextStep {
+    let name = &registration.name;
+    if Platform::current().is_pod() {
+        return NextStep::manual(format!(
+            "Add {name} to the Helm value `restoreTests`, with the option --identity. {POD_RESTORE_TEST}"
+        ));
+    }
+    let test = format!(
+        "snapshot test latest --cluster {name} --program {PLACEHOLDER}PROGRAM --identity {PLACEHOLDER}KEY_FILE"
+    );
+    let command = match registration.config_file {
+        // The test reports its result with the user's login or token.
+        None => format!(
+            "sudo --preserve-env=HOME,QUORATE_URL,QUORATE_TOKEN,QUORATE_CA_FILE quorate {test}"
+        ),
+        Some(_) => server_command(registration, &test),
+    };
+    NextStep::command(
+        "On Quorate's machine, test it with the program that the members run. Delete the key file there afterwards.",
+        command,
+    )
+}
+
+/// Another test might pass only because it tries fewer keys.
+pub fn repeat_restore_test(report: &str) -> NextStep {
+    NextStep::manual(format!(
+        "Fix the cause, and repeat that test. It reported: \"{report}\""
+    ))
 }
 
 pub fn add_storage(registration: &Registration) -> NextStep {
