@@ -105,7 +105,7 @@ pub fn assess(facts: &ReadinessFacts<'_>) -> ClusterReadiness {
             ReadinessCode::Restore => facts.restore(),
             ReadinessCode::Notify => facts.notify(),
         };
-        let (state, text, next_steps) = match judged {
+        let (state, text, next_steps) = match judged.map_err(|gap| facts.with_precondition(gap)) {
             Ok(text) => (ReadinessState::Ready, text, Vec::new()),
             Err(Gap::Missing(text, step)) => (ReadinessState::Missing, text, vec![*step]),
             Err(Gap::Unknown(why)) => (ReadinessState::Unknown, why.text, why.next_steps),

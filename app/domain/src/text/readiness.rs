@@ -86,6 +86,12 @@ pub fn any_zone_may_fail(count: usize) -> String {
     format!("Any of the {count} zones may fail.")
 }
 
+pub fn only_zone(zone: &str) -> String {
+    format!(
+        "The only zone is {zone}. After its loss, you need a snapshot that is stored elsewhere."
+    )
+}
+
 pub fn zone_is_critical(zone: &str) -> String {
     format!("Without the zone {zone}, the cluster would have no quorum.")
 }
@@ -206,8 +212,12 @@ pub fn snapshots_unlisted() -> String {
     "A schedule takes snapshots. Only the running server can check them.".to_owned()
 }
 
-pub fn snapshot_is_old(age_ms: u64) -> String {
-    format!("The newest snapshot is {} old.", duration(age_ms))
+pub fn snapshot_is_old(age_ms: u64, limit_ms: u64) -> String {
+    format!(
+        "The newest snapshot is {} old. The limit is {}; `alert_after` of a schedule sets it.",
+        duration(age_ms),
+        duration(limit_ms)
+    )
 }
 
 pub fn snapshot_of_other_history() -> String {

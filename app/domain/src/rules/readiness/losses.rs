@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 
 use quorate_model::{Action, MemberId, NextStep, Verdict};
 
-use super::{Judged, ReadinessFacts, missing, unknown};
+use super::{Gap, Judged, ReadinessFacts, missing, unknown};
 use crate::{
     rules::{
         observe::{groups::GroupTable, zones},
         planning::maintenance::member_zones,
         preflight::{self, projected_quorum},
     },
-    text::readiness as words,
+    text::{PLACEHOLDER, readiness as words},
 };
 
 impl ReadinessFacts<'_> {
@@ -62,11 +62,17 @@ impl ReadinessFacts<'_> {
         let mut by_zone: BTreeMap<&str, Vec<MemberId>> = BTreeMap::new();
         let mut unplaced = Vec::new();
         for (id, zone) in member_zones(view, self.registration()) {
-            match zone {
+            match zone.filter(|zone| !zone.starts_with(PLACEHOLDER)) {
                 Some(zone) => by_zone.entry(zone).or_default().push(id.clone()),
                 None if view.member(id).is_none_or(|member| member.votes()) => unplaced.push(id),
                 None => {}
             }
+        }
+        if let Some(zone) = by_zone.keys().next()
+            && by_zone.len() == 1
+            && unplaced.is_empty()
+        {
+            return Err(Gap::NotApplicable(words::only_zone(zone)));
         }
         for (zone, members) in &by_zone {
             if let Some(table) = self.situation.group_table {
@@ -110,6 +116,6 @@ impl ReadinessFacts<'_> {
                 && preflight::refusal_while_running(view, &promotion).is_none()
                 && zones::survived(view, &[voters]).len() == view.zones.len()
         });
-        words::leave_zone(self.registration(), zone, leaving, successor)
+        words::leave_zone(view, self.registration(), zone, leaving, successor)
     }
 }

@@ -144,6 +144,18 @@ impl<'a> ReadinessFacts<'a> {
         missing(words::cannot_join(rules), step)
     }
 
+    /// A step that adds a machine would be refused until its address may join.
+    pub(super) fn with_precondition(&self, gap: Gap) -> Gap {
+        if let Gap::Missing(text, step) = &gap
+            && words::adds_machine(step)
+            && self.joining.examples.is_empty()
+            && let Gap::Missing(why, first) = self.cannot_join()
+        {
+            return Gap::Missing(format!("{text} {why}"), first);
+        }
+        gap
+    }
+
     /// Requires that the scripts of `plan` are complete, and rest on an inspection where one is possible. Returns
     /// the installations of the members.
     pub(super) fn require_machines(&self, plan: &Plan) -> Judged<Vec<&'a Installation>> {

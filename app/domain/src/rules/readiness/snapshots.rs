@@ -52,8 +52,9 @@ impl<'a> ReadinessFacts<'a> {
         }
         let newest = self.usable_snapshot()?;
         let age = self.situation.now.since(newest.at);
-        if age > status.alert_after_ms.unwrap_or(OLD_AFTER_MS) {
-            return Err(self.needs_snapshot(words::snapshot_is_old(age)));
+        let limit = status.alert_after_ms.unwrap_or(OLD_AFTER_MS);
+        if age > limit {
+            return Err(self.needs_snapshot(words::snapshot_is_old(age, limit)));
         }
         if let Some(late) = self.view().issue(IssueCode::SnapshotLate) {
             return Err(self.needs_snapshot(late.text.clone()));

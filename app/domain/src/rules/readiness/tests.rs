@@ -449,6 +449,35 @@ fn advised_plans_are_accepted() {
     }
 }
 
+#[test]
+fn advice_fits_the_number_of_zones() {
+    let line = |[first, second, third]: [&str; 3]| {
+        let zoned = cluster(Kind::Etcd, 3)
+            .zone("n1", first)
+            .zone("n2", second)
+            .zone("n3", third);
+        Prepared::new(zoned).line(ZoneLoss)
+    };
+    assert_eq!(line(["a"; 3]).state, NotApplicable);
+    assert_eq!(line(["REPLACE_WITH_ZONE"; 3]).state, Unknown);
+    let two = line(["a", "a", "b"]);
+    assert!(
+        two.state == Missing && two.next_steps[0].text.contains("third zone"),
+        "{two:?}"
+    );
+}
+
+#[test]
+fn single_voter_gets_no_step_that_would_be_refused() {
+    let mut site = Prepared::new(cluster(Kind::Etcd, 1));
+    let step = |site: &Prepared| format!("{:?}", site.line(MemberLoss).next_steps);
+    assert!(step(&site).contains("ctl resize"));
+    site.joining.examples.clear();
+    assert!(step(&site).contains("join_allowed = "));
+    site.state.registration.hosts.deployment = Deployment::Kubeadm;
+    assert!(step(&site).contains("kubeadm join"));
+}
+
 /// The polls after a real failure of this voter, and after an election if it has led.
 fn without(mut cluster: TestCluster, lost: &str) -> TestCluster {
     if lost == "n1" {

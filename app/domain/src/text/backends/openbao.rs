@@ -155,7 +155,7 @@ impl super::BackendTexts for Openbao {
             .map(|leader| options(leader) + " ")
             .unwrap_or_default();
         Some(NextStep::command(
-            "With an administrator's token, extend Quorate's policy. Check again after a minute.",
+            "With an administrator's token, extend Quorate's policy; replace `quorate` if it has another name. Check again after a minute.",
             format!(
                 "policy=$({bao} policy read {at}quorate) &&\n{bao} policy write {at}quorate - <<EOF\n$policy\n{rules}EOF"
             ),

@@ -270,6 +270,14 @@ pub fn show_cluster(view: &ClusterView) -> NextStep {
     )
 }
 
+/// Whether the user must fill in a new machine.
+pub fn adds_machine(step: &NextStep) -> bool {
+    let option = format!("--with {PLACEHOLDER}");
+    step.command
+        .as_ref()
+        .is_some_and(|command| command.contains(&option))
+}
+
 /// An entry of `with` is `None` for a new machine, which only the user knows.
 fn plan_options(registration: &Registration, with: &[Option<&MemberView>]) -> String {
     let mut options = String::new();
@@ -289,6 +297,11 @@ fn plan_options(registration: &Registration, with: &[Option<&MemberView>]) -> St
 }
 
 pub fn grow(view: &ClusterView, registration: &Registration) -> NextStep {
+    if registration.hosts.deployment == Deployment::Kubeadm {
+        return NextStep::manual(
+            "Grow the cluster to 3 voters: run `kubeadm join --control-plane` on each new machine.",
+        );
+    }
     let mut learners = view
         .members
         .iter()
@@ -307,6 +320,7 @@ pub fn grow(view: &ClusterView, registration: &Registration) -> NextStep {
 }
 
 pub fn leave_zone(
+    view: &ClusterView,
     registration: &Registration,
     zone: &str,
     voter: &MemberView,
@@ -314,15 +328,20 @@ pub fn leave_zone(
 ) -> NextStep {
     let name = voter.label();
     let rule = "Each zone must have less than half of the voters.";
+    // A move between two zones would only make the other one critical.
+    let place = match view.zones.len() {
+        2 => "in a third zone".to_owned(),
+        _ => format!("outside {zone}"),
+    };
     if matches!(
         registration.hosts.deployment,
         Deployment::Kubeadm | Deployment::StatefulSet(_)
     ) {
-        return NextStep::manual(format!("Move {name} to a node outside {zone}. {rule}"));
+        return NextStep::manual(format!("Move {name} to a node {place}. {rule}"));
     }
     let text = match successor {
         Some(learner) => format!("Replace {name} with the learner {}.", learner.label()),
-        None => format!("Replace {name} with a member outside {zone}. {rule}"),
+        None => format!("Replace {name} with a member {place}. {rule}"),
     };
     let member = quoted(argument(voter.id.as_str()));
     let command = format!(
@@ -418,11 +437,20 @@ pub fn add_schedule(registration: &Registration, storage: Option<&str>) -> NextS
             &format!("\nstorage = [\"{storage}\"]\nkeep = {{ last = 4, daily = 7, weekly = 4 }}");
     }
     let first = snapshot_command(name);
+    let warning = storage
+        .filter(|_| !registration.kind.recovery_procedure().has_seal())
+        .map(|storage| {
+            format!(" Unless you add `encrypt_to`, {storage} gets all data in plain text.")
+        })
+        .unwrap_or_default();
     if Platform::current().is_pod() {
-        return NextStep::command(format!("{POD_ADD_BLOCK} Then run `{first}`."), block);
+        return NextStep::command(
+            format!("{POD_ADD_BLOCK} After the reload, run `{first}`.{warning}"),
+            block,
+        );
     }
     NextStep::command(
-        "On Quorate's machine, add a schedule and take the first snapshot.",
+        format!("On Quorate's machine, add a schedule and take the first snapshot.{warning}"),
         add_file(registration, &format!("{name}.snapshots"), &block, &first),
     )
 }
