@@ -31,8 +31,8 @@ use crate::{
 const COMPARE_EVERY: Duration = Duration::from_secs(2);
 /// Snapshots age without any other change.
 const SCORE_HOLDS: Duration = Duration::from_secs(10 * 60);
-/// After each cluster, so that a large fleet leaves time for polls.
-const PAUSE: Duration = Duration::from_millis(20);
+/// After each cluster, the loop pauses this many times as long as it has worked. That leaves time for polls.
+const PAUSE_FACTOR: u32 = 4;
 /// Any viewer can ask, and the test of a seal may download a snapshot.
 const RESTART_TEST: RestartTest = RestartTest::Preview {
     max_age: Duration::from_secs(60),
@@ -98,8 +98,12 @@ impl ReadinessChecks {
                 if is_current || cluster.age(core.now()).is_none() {
                     continue;
                 }
+                let began = Instant::now();
                 self.check(&cluster, &deliveries, false);
-                if !core.wait_unless_stopping(PAUSE).await {
+                if !core
+                    .wait_unless_stopping(began.elapsed() * PAUSE_FACTOR)
+                    .await
+                {
                     return;
                 }
             }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use futures::{StreamExt as _, stream};
 use quorate_api::{
     ListClustersQuery, PageSize,
     client::ApiClient,
@@ -17,6 +18,9 @@ use crate::{
     output::{self, TerminalLine},
     show::ReadArgs,
 };
+
+/// The server polls each cluster, and waits some seconds for one that is down.
+const CHECKS_AT_ONCE: usize = 8;
 
 #[derive(Debug, Args)]
 pub struct ReadinessArgs {
@@ -37,8 +41,13 @@ impl ReadinessArgs {
         }
         let mut exit = Exit::Done;
         let mut items = Vec::new();
-        for name in names {
-            let mut response = client.get(&GetReadiness { name: name.clone() }).await?;
+        let check = |name: String| async move {
+            let response = client.get(&GetReadiness { name: name.clone() }).await;
+            (name, response)
+        };
+        let mut responses = stream::iter(names).map(check).buffered(CHECKS_AT_ONCE);
+        while let Some((name, response)) = responses.next().await {
+            let mut response = response?;
             if response.value.score().missing > 0 {
                 exit = Exit::Failed;
             }
