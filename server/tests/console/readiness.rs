@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use quorate_test_base::wait;
+use quorate_test_base::{postgres::PostgresServer, wait};
 use quorate_test_console::program::Program;
 use serde_json::Value;
 use tokio::process::Command;
@@ -155,4 +155,68 @@ async fn accepted_message_proves_only_its_own_address() {
     let line = await_line(&server, "notify", "missing").await;
     assert!(shell(&server, command(&line), &webhook).await);
     await_line(&server, "notify", "ready").await;
+}
+
+/// n4 is a learner.
+const CROWDED: &str = "zones = { n1 = 'a', n2 = 'a', n3 = 'b', n4 = 'c' }\n";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn printed_resize_restores_the_tolerance() {
+    let server = Program::start(CLUSTER, &[]).await;
+    await_line(&server, "restart", "ready").await;
+    let remove = "quorate ctl remove sim.eu n2 --reason test --yes --wait";
+    assert!(shell(&server, remove, "").await);
+    let line = await_line(&server, "member-loss", "missing").await;
+    assert!(shell(&server, &format!("{} --yes", command(&line)), "").await);
+    await_line(&server, "member-loss", "ready").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn printed_replacement_spreads_the_voters() {
+    let server = Program::start(&format!("{CLUSTER}{CROWDED}"), &[]).await;
+    await_line(&server, "restart", "ready").await;
+    let line = await_line(&server, "zone-loss", "missing").await;
+    // At its end, the plan waits for a person who stops the old member.
+    assert!(shell(&server, &command(&line).replace("--wait", "--yes"), "").await);
+    await_line(&server, "zone-loss", "ready").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn read_only_server_names_its_file_and_a_restart() {
+    let mut server = Program::start(
+        &format!("{CLUSTER}join_allowed = ['10.0.0.0/24:7000']\n"),
+        &[],
+    )
+    .await;
+    let file = server.path("quorate.toml");
+    let writable = fs::read_to_string(&file).unwrap();
+    fs::write(&file, format!("read_only = true\n{writable}")).unwrap();
+    server.restart().await;
+    let line = await_line(&server, "replace", "missing").await;
+    let step = format!("remove `read_only = true` from the top of {file}. Restart");
+    assert!(line.to_string().contains(&step), "{line}");
+    fs::write(&file, writable).unwrap();
+    server.restart().await;
+    await_line(&server, "replace", "ready").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn with_postgresql_a_storage_comes_before_the_schedule() {
+    let postgres = PostgresServer::shared();
+    let database = postgres.create_database();
+    let configuration = format!("[database]\nurl_file = {:?}\n{CLUSTER}", database.url_file);
+    let server = Program::start(&configuration, &[]).await;
+    await_line(&server, "restart", "ready").await;
+    let line = await_line(&server, "snapshot", "missing").await;
+    let bucket = server.path("bucket");
+    fs::create_dir_all(format!("{bucket}/quorate")).unwrap();
+    let storage = command(&line).replace("s3://REPLACE_WITH_BUCKET", &format!("file://{bucket}"));
+    server
+        .reconfigure(&format!("{configuration}{storage}\n"))
+        .await;
+    let line = await_line(&server, "snapshot", "missing").await;
+    assert!(line.to_string().contains("plain text"), "{line}");
+    assert!(shell(&server, command(&line), "").await);
+    let line = await_line(&server, "snapshot", "ready").await;
+    assert!(line.to_string().contains("in snapshots"), "{line}");
 }

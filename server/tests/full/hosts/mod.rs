@@ -3,4 +3,5 @@
 mod lab;
 mod needs_pods;
 mod needs_root;
+mod readiness;
 mod site;

@@ -3,7 +3,10 @@
 use std::time::Instant;
 
 use super::pods::{PODS, advice_after};
-use crate::hosts::lab::{FIRST_HOSTS, Lab, OUTAGE};
+use crate::hosts::{
+    lab::{FIRST_HOSTS, Lab, OUTAGE},
+    readiness::{await_printed_line, step_command},
+};
 
 const GUIDE: &str = concat!(
     include_str!("../../../../../docs/guides/kubernetes.md"),
@@ -67,6 +70,30 @@ fn install(lab: &Lab) {
     lab.run("ops", "kill $(cat forward.pid)").success();
     create_token(lab);
     await_green(lab);
+}
+
+/// After the guide, a restore lacks only a permission and a snapshot.
+fn follow_readiness(lab: &Lab) {
+    let line = |code: &str, state: &str, cause: &str| {
+        await_printed_line(lab, "ctl readiness openbao", code, state, cause)
+    };
+    lab.run("ops", step_command(&line("restore", "missing", "`update`")))
+        .success();
+    let snapshot = line("snapshot", "missing", "no snapshot");
+    let block = step_command(&snapshot).replace('\n', "\n  ");
+    let upgrade = format!(
+        "cat packaging/kubernetes/openbao-values.yaml - <<'END' | {UPGRADE} --values -\n  {block}\nEND"
+    );
+    lab.run("ops", &upgrade).success();
+    lab.until("ctl schedules | grep every-6h");
+    let text = snapshot["next_steps"][0]["text"].as_str().unwrap();
+    let first = text
+        .split('`')
+        .find_map(|part| part.strip_prefix("quorate "));
+    lab.run("ops", first.expect(text)).success();
+    for code in ["restart", "replace", "snapshot", "restore"] {
+        line(code, "ready", "");
+    }
 }
 
 fn enable_webhook(lab: &Lab) {
@@ -169,6 +196,7 @@ fn sections_work_in_their_order() {
 fn both_instances_follow_the_configuration() {
     let lab = Lab::start(&["pods-shamir"]);
     install(&lab);
+    follow_readiness(&lab);
     lab.run("ops", "helm -n openbao uninstall quorate && kubectl -n openbao delete pvc data-quorate-0 &&
         cp packaging/kubernetes/openbao-values.yaml values.yaml && /opt/lab/setup.sh start_postgresql").success();
     run_section(&lab, GUIDE, "Two instances");

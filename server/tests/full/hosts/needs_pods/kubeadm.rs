@@ -65,6 +65,7 @@ fn restores_a_snapshot_and_recovers_from_one_survivor() {
     site.losing_writes(|site| {
         site.take_snapshots();
         create(&lab, "late");
+        site.assert_ready_after_inspection("etcd", &["restart", "replace", "restore"]);
         site.run_documented("deleted namespace");
     });
     site.assert_members(&FIRST_HOSTS);

@@ -98,6 +98,7 @@ fn automatic_pods_grow_shrink_and_grow() {
 fn vault_replaces_a_crashing_pod() {
     let lab = Lab::start(&["pods-vault"]);
     let mut site = Site::of(&lab, ["vault"]);
+    site.assert_ready_after_inspection("vault", &["restart", "replace"]);
     let damage = "cd /openbao/data; rm vault.db; echo damaged >vault.db; (sleep 1; killall vault) >/dev/null 2>&1 &";
     lab.kubectl(&format!("exec openbao-1 -- sh -c '{damage}'"));
     lab.until("kubectl --namespace openbao get pod openbao-1 | grep CrashLoopBackOff");

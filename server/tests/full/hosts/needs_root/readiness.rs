@@ -1,36 +1,9 @@
 //! Takes away each precondition in turn, and follows the step of its line. Then the emergency happens.
 
-use std::time::{Duration, Instant};
-
 use quorate_domain::text::quoted;
 use serde_json::Value;
 
-use crate::hosts::{lab::Lab, site::Site};
-
-/// Quorate reads the permissions of its token once a minute.
-const NOTICED_WITHIN: Duration = Duration::from_secs(100);
-
-#[track_caller]
-fn await_line(site: &Site<'_>, cluster: &str, code: &str, state: &str, cause: &str) -> Value {
-    let start = Instant::now();
-    loop {
-        let all = site.json(&format!("readiness {cluster}"));
-        let line = all["items"]
-            .as_array()
-            .unwrap()
-            .iter()
-            .find(|item| item["code"] == code)
-            .unwrap();
-        if line["state"] == state && line["text"].as_str().unwrap().contains(cause) {
-            return line.clone();
-        }
-        assert!(
-            start.elapsed() < NOTICED_WITHIN,
-            "{cluster} should be {state}: {line}"
-        );
-        std::thread::sleep(Duration::from_secs(1));
-    }
-}
+use crate::hosts::{lab::Lab, readiness::await_line, site::Site};
 
 /// Does what the only step of `line` says, as a person on `ops` would.
 fn follow(site: &Site<'_>, line: &Value) {

@@ -4,6 +4,7 @@ use quorate_test_console::object_storage::new_identity;
 
 use crate::hosts::{
     lab::{FIRST_HOSTS, Lab},
+    readiness::{await_line, step_command},
     site::{Site, advice_for, one_command},
 };
 
@@ -89,6 +90,14 @@ fn restores_encrypted_snapshots_with_a_dead_host() {
     ));
     site.losing_writes(|site| {
         site.take_snapshots();
+        site.assert_ready_after_inspection("vault", &["restart", "replace"]);
+        let line = await_line(site, "vault", "restore", "unknown", "encrypted");
+        let test = step_command(&line)
+            .replace("REPLACE_WITH_PROGRAM", "/opt/lab/programs/vault")
+            .replace("REPLACE_WITH_KEY_FILE", "right");
+        site.paste("ops", &test);
+        await_line(site, "vault", "restore", "ready", "without unsealing");
+
         site.lose(&["h2"]);
         let restore = "recover etcd --from-snapshot latest --identity";
         for (key, advice) in [("wrong", "another key"), ("right", "--gone h2.lab.test")] {
