@@ -184,7 +184,7 @@ fn item(IssueRow { cluster, issue }: &IssueRow, is_first: bool) -> AnyView {
             </div>
             <div class="issue-row-actions">
                 {cluster.as_ref().and_then(|cluster| fix(cluster, issue, member.as_deref(), is_first))}
-                {host_links(issue).or_else(|| open(cluster.as_ref()))}
+                {host_links(issue, is_first).or_else(|| open(cluster.as_ref()))}
             </div>
         </li>
     }
@@ -235,10 +235,17 @@ fn fix(
 }
 
 /// For the issue of a host: its page, and its replacement if the issue advises one.
-fn host_links(issue: &Issue) -> Option<AnyView> {
+fn host_links(issue: &Issue, is_first: bool) -> Option<AnyView> {
     let name = &issue.host.as_ref()?.name;
+    let class = if is_first && issue.severity > Severity::Info {
+        "button button-small button-primary"
+    } else {
+        "button button-small"
+    };
     let is_replaceable = issue.next_steps.iter().any(|step| step.command.is_some());
-    let replace = is_replaceable.then(|| view! { <a class="button button-small" href=replace_path(name)>{common::hosts::REPLACE_HOST}</a> });
+    let replace = is_replaceable.then(
+        || view! { <a class=class href=replace_path(name)>{common::hosts::REPLACE_HOST}</a> },
+    );
     Some(view! { {replace} <a class="button button-small" href=host_path(name)>{common::hosts::OPEN_HOST}</a> }.into_any())
 }
 

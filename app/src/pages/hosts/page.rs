@@ -5,8 +5,8 @@ use leptos_router::hooks::{use_params_map, use_query_map};
 use quorate_model::{ClusterName, HostAnswer, HostRow, Installation, Permission};
 
 use super::{
-    HostContent, LiveHost, cluster_view, has_banner, jobs::Job, maintenance_button, member_badge,
-    member_link, menu, outage_banner,
+    HostContent, LiveHost, cluster_view, has_banner, is_replacement_advised, jobs::Job,
+    maintenance_button, member_badge, member_link, menu, outage_banner,
 };
 use crate::{
     base::path,
@@ -91,6 +91,10 @@ fn actions(row: &HostRow) -> AnyView {
         } else {
             refused.push(action);
         }
+    }
+    // The banner has the replacement, which is the last button.
+    if has_banner(row) && is_replacement_advised(row) {
+        buttons.pop();
     }
     buttons.extend((!refused.is_empty()).then(|| menu(&row.summary.name, refused)));
     view! { <div class="host-actions">{buttons}</div> }.into_any()
