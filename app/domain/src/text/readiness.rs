@@ -40,8 +40,8 @@ pub fn sentence(verdict: Verdict, items: &[ReadinessItem]) -> String {
 
 const fn job(code: ReadinessCode) -> &'static str {
     match code {
-        ReadinessCode::MemberLoss => "afford to lose a member",
-        ReadinessCode::ZoneLoss => "afford to lose a zone",
+        ReadinessCode::MemberLoss => "lose a member safely",
+        ReadinessCode::ZoneLoss => "lose a zone safely",
         ReadinessCode::Restart => "restart the members",
         ReadinessCode::Replace => "replace a member",
         ReadinessCode::Snapshot => "rely on a recent snapshot",

@@ -79,7 +79,7 @@ impl Openbao {
         } else if !notes.iter().any(is_missing) {
             lines.push(fine(
                 "permissions",
-                "The token has all permissions that Quorate needs.",
+                "The token may read the state, change members and take snapshots.",
             ));
         }
         if let Some(left) = permissions.uses_left {
