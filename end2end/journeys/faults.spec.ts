@@ -66,6 +66,7 @@ test("disables changes while the majority is lost", async ({ ownDemo, signedIn }
   const promote = cluster.button("Promote", "node-4");
   await expect(promote).toHaveAttribute("aria-disabled", "true");
 
+  await cluster.openDetails();
   await page.getByRole("link", { name: "Open the recovery guide" }).click();
   await expect(page.getByRole("heading", { name: "Quorum is lost" })).toBeInViewport();
   await cluster.open(demo.address, "demo");
