@@ -272,6 +272,7 @@ pub fn summary(name: &str, view: &ClusterView) -> ClusterSummary {
             .map(|m| m.lag_history.clone())
             .unwrap_or_default(),
         work: None,
+        proposal: None,
     }
 }
 

@@ -169,6 +169,9 @@ pub struct ClusterSummary {
     /// The running plan or the maintenance in a sentence: the cause of muted issues.
     #[serde(skip)]
     pub work: Option<String>,
+    /// The ID of the policy's plan, while a person could start or approve it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proposal: Option<String>,
 }
 
 impl ClusterSummary {

@@ -4,14 +4,14 @@
 use leptos::prelude::*;
 use quorate_domain::{
     host_outage::{members_of, merge},
-    job::{LikelyJob, likely_job},
+    job::{LikelyJob, listed_job},
     text::first_sentence,
     view::issues_by_severity,
 };
 use quorate_model::{ClusterName, ClusterSummary, Goal, Issue, Permission, Severity};
 
 use crate::{
-    base::{cluster_path, host_path, path},
+    base::{cluster_path, host_path, path, plan_path},
     components::{
         DialogSubject,
         change_button::change_button_with_class,
@@ -169,6 +169,11 @@ fn item(IssueRow { cluster, issue }: &IssueRow, is_first: bool) -> AnyView {
     };
     let tone = Tone::of_severity(issue.severity);
     let (fact, rest) = first_sentence(&issue.text);
+    let class = if is_first && issue.severity > Severity::Info {
+        "button button-small button-primary"
+    } else {
+        "button button-small"
+    };
     view! {
         <li class="issue-row">
             <Tag tone text=words::severity(issue.severity)/>
@@ -183,33 +188,38 @@ fn item(IssueRow { cluster, issue }: &IssueRow, is_first: bool) -> AnyView {
                 </p>
             </div>
             <div class="issue-row-actions">
-                {cluster.as_ref().and_then(|cluster| fix(cluster, issue, member.as_deref(), is_first))}
-                {host_links(issue, is_first).or_else(|| open(cluster.as_ref()))}
+                {job_button(cluster.as_ref(), issue, class)}
+                {open(cluster.as_ref(), issue)}
             </div>
         </li>
     }
     .into_any()
 }
 
-/// The button for the likely job, if Quorate does it. That of the most urgent issue is the main one.
-fn fix(
-    cluster: &ClusterSummary,
+/// The button for the likely job, if Quorate does it.
+pub(super) fn job_button(
+    cluster: Option<&ClusterSummary>,
     issue: &Issue,
-    member: Option<&str>,
-    is_first: bool,
+    class: &'static str,
 ) -> Option<AnyView> {
+    let link =
+        |href: String, text: &'static str| view! { <a class=class href=href>{text}</a> }.into_any();
+    if let Some(host) = &issue.host {
+        let is_replaceable = issue.next_steps.iter().any(|step| step.command.is_some());
+        return is_replaceable.then(|| link(replace_path(&host.name), common::hosts::REPLACE_HOST));
+    }
+    let cluster = cluster?;
     let name = &cluster.name;
-    let class = if is_first && issue.severity > Severity::Info {
-        "button button-small button-primary"
-    } else {
-        "button button-small"
-    };
-    let (text, label, subject) = match likely_job(issue, &cluster.members)? {
+    let (text, label, subject) = match listed_job(cluster, issue)? {
+        LikelyJob::ReviewPlan(plan) => {
+            return Some(link(plan_path(&plan), common::cluster::REVIEW_PLAN));
+        }
         LikelyJob::Plan(goal) => {
             let text = common::plans::goal(&goal);
             if matches!(goal, Goal::Recover { .. }) {
                 return Some(recovery_link(name.as_str(), class, text));
             }
+            let member = issue.member.as_ref().map(|id| cluster.name_of(id));
             let label = format!("{text} {}, {name}", member.unwrap_or_default());
             (text.to_owned(), label, DialogSubject::Plan(goal))
         }
@@ -234,29 +244,15 @@ fn fix(
     ))
 }
 
-/// For the issue of a host: its page, and its replacement if the issue advises one.
-fn host_links(issue: &Issue, is_first: bool) -> Option<AnyView> {
-    let name = &issue.host.as_ref()?.name;
-    let class = if is_first && issue.severity > Severity::Info {
-        "button button-small button-primary"
-    } else {
-        "button button-small"
-    };
-    let is_replaceable = issue.next_steps.iter().any(|step| step.command.is_some());
-    let replace = is_replaceable.then(
-        || view! { <a class=class href=replace_path(name)>{common::hosts::REPLACE_HOST}</a> },
-    );
-    Some(view! { {replace} <a class="button button-small" href=host_path(name)>{common::hosts::OPEN_HOST}</a> }.into_any())
-}
-
 /// A link to the page with the details.
-fn open(cluster: Option<&ClusterSummary>) -> Option<AnyView> {
-    let (to, text) = match cluster {
-        Some(cluster) => {
+fn open(cluster: Option<&ClusterSummary>, issue: &Issue) -> Option<AnyView> {
+    let (to, text) = match (cluster, &issue.host) {
+        (Some(cluster), _) => {
             let name = cluster.name.as_str();
             (cluster_path(name), words::open(name))
         }
-        None => {
+        (None, Some(host)) => (host_path(&host.name), common::hosts::OPEN_HOST.to_owned()),
+        (None, None) => {
             use_session().filter(|session| session.allows(Permission::ReadAudit))?;
             (path("/audit"), words::OPEN_AUDIT.to_owned())
         }
@@ -346,5 +342,19 @@ mod tests {
         assert_eq!(text, "2 issues in 1 cluster and in Quorate itself.");
         assert_eq!(critical, "1 is critical.");
         assert_eq!(summary(&all[..1]).0, "1 issue in Quorate itself.");
+    }
+
+    #[test]
+    fn proposed_plan_is_the_button_of_its_issue_only() {
+        let mut cluster = sample::healthy("blue");
+        let waiting = Issue {
+            code: IssueCode::PolicyWaits,
+            ..own()
+        };
+        cluster.issues = vec![waiting, own()];
+        cluster.proposal = Some("p-1".to_owned());
+        let shown = page(AccessRole::Admin, &issues(&[cluster], &[], &[]));
+        assert_eq!(shown.matches(">Review plan</a>").count(), 1, "{shown}");
+        assert!(shown.contains("href=\"/q/plans/p-1\""), "{shown}");
     }
 }

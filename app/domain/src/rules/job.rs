@@ -1,9 +1,11 @@
 //! The likely job: what the main button of a page, or the button of a member, does.
 
 use quorate_model::{
-    Action, ClusterView, Goal, Issue, IssueCode, MemberId, MemberState, MemberView, PictureMember,
-    ReasonCode, Verb,
+    Action, ClusterSummary, ClusterView, Goal, Issue, IssueCode, MemberId, MemberState, MemberView,
+    PictureMember, ReasonCode, Verb,
 };
+
+use crate::text;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LikelyJob {
@@ -55,6 +57,17 @@ pub fn likely_job(issue: &Issue, members: &[PictureMember]) -> Option<LikelyJob>
         _ if issue.code.affects_verdict() => LikelyJob::FollowSteps,
         _ => return None,
     })
+}
+
+/// The same in a list of clusters. A plan that the policy proposes for the issue comes first.
+#[must_use]
+pub fn listed_job(cluster: &ClusterSummary, issue: &Issue) -> Option<LikelyJob> {
+    let is_planned =
+        issue.code == IssueCode::PolicyWaits || issue.next_steps.contains(&text::policy_has_plan());
+    match &cluster.proposal {
+        Some(plan) if is_planned => Some(LikelyJob::ReviewPlan(plan.clone())),
+        _ => likely_job(issue, &cluster.members),
+    }
 }
 
 /// The user names the new member.

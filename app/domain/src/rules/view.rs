@@ -68,6 +68,9 @@ pub fn summary(view: &ClusterView) -> ClusterSummary {
         members: view.members.iter().map(PictureMember::of).collect(),
         lag_history: worst_lag_history(view),
         work: text::open_work(view),
+        proposal: super::urgency::proposal(view)
+            .filter(|_| view.quorum.holds())
+            .cloned(),
     }
 }
 
