@@ -47,6 +47,8 @@ pub struct PageState {
     pub host_content: Option<Value>,
     /// On the page of issues: the hosts on which no member responds.
     pub host_outages: Vec<Issue>,
+    /// On the fleet's page: at most one issue, with its cluster and its next steps. See [`parsed`].
+    pub most_urgent: Vec<Value>,
 }
 
 /// Reads a list that stays JSON in the document. The code for its type is then loaded with the
@@ -99,6 +101,7 @@ impl PageState {
                 "hosts" => apply_to_list(&mut self.hosts, change)?,
                 "host_content" => self.host_content = Option::deserialize(change)?,
                 "host_outages" => apply_to_list(&mut self.host_outages, change)?,
+                "most_urgent" => apply_to_list(&mut self.most_urgent, change)?,
                 "plans" => apply_to_list(&mut self.plans, change)?,
                 "maintenance" => apply_to_list(&mut self.maintenance, change)?,
                 _ => {}

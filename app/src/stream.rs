@@ -138,6 +138,7 @@ impl Follower {
             state.hosts.clear();
             state.host_content = None;
             state.host_outages.clear();
+            state.most_urgent.clear();
             let stays = match (topic, &state.cluster) {
                 (Topic::Cluster { name }, Some(view)) => view.is_of(name),
                 _ => false,

@@ -68,6 +68,12 @@ test("a shared host is maintained, fails as one issue, and gets a plan in each c
     await expect(banner).toContainText("No member on db-2 responds. keys and locks tolerate no more failures.", LONG);
     await expect(rows).toHaveText([/db-1/, /db-2/, /db-3/]);
     await checkScreens(page, "outage");
+    await page.getByRole("link", { name: /^Fleet/ }).click();
+    await expect(page.locator("main section[data-cluster]")).toHaveCount(2);
+    await expect(banner).toContainText("No member on db-2 responds.");
+    await expect(page.locator("main .button-primary")).toHaveText("Replace host");
+    await expect(page.locator("main section[data-cluster] .notice")).toHaveCount(0);
+    await checkScreens(page, "fleet");
     await page.getByRole("link", { name: /^Issues/ }).click();
     const issues = page.locator(".issue-row");
     await expect(issues.filter({ hasText: /is unreachable|No member on/ })).toHaveText([/db-2/]);

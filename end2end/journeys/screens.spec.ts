@@ -104,6 +104,10 @@ for (const [naming, stem] of Object.entries(NAMINGS)) {
       const member = await cluster.row(failing.member(3)).getByRole("rowheader").getByRole("link").first().getAttribute("href");
       await check("dead-voter", { plan: plan!, member: `${failing.path}${member}`, host: `/hosts/${failing.host(3)}` });
       await expect(banner.getByRole("link", { name: "Review plan" })).toHaveAttribute("href", plan!);
+      for (const path of ["/", "/issues"]) {
+        await open(path);
+        await expect(page.locator("main .button-primary"), path).toHaveAttribute("href", plan!);
+      }
     });
 
     await test.step("no quorum", async () => {

@@ -1,7 +1,7 @@
 //! What the server shows on each page. All decisions about a cluster come from its services.
 
 use quorate_control::{Control, ControlError, Operator};
-use quorate_domain::activity;
+use quorate_domain::{activity, urgency::most_urgent};
 use quorate_model::{
     Change, ClusterName, ClusterSummary, ClusterView, IssueCode, LeaderStatus, Maintenance,
     MaintenanceState, PlanState, Severity,
@@ -63,6 +63,9 @@ pub async fn page_state(
         Topic::Fleet => {
             let rows = control.monitor.rows(operator);
             state.fleet = rows.iter().map(|row| list_row(row)).collect();
+            let outages = control.monitor.host_outages(operator);
+            let urgent = most_urgent(rows.iter().map(|row| &**row), &outages);
+            state.most_urgent = json(urgent.as_slice());
             state.readiness = rows.iter().filter_map(|row| readiness(&row.name)).collect();
             state.events = activity::digest(&control.monitor.events(operator, None, 12).await?);
         }

@@ -2,12 +2,11 @@
 
 use leptos::{ev, html, prelude::*};
 use leptos_router::hooks::{use_navigate, use_query_map};
-use quorate_domain::{text::headline, view::needs_attention};
+use quorate_domain::view::needs_attention;
 
 use crate::{
     base::path,
     components::{
-        banner::Banner,
         chip::Chip,
         figure_row::{Figure, figure_row},
         page_head::PageHead,
@@ -21,6 +20,7 @@ use crate::{
     words::{self as common, fleet as words},
 };
 
+mod banner;
 mod cluster_card;
 pub mod no_cluster;
 pub mod query;
@@ -55,7 +55,7 @@ pub fn FleetPage() -> impl IntoView {
             sentence=Signal::derive(move || sentence.get().0)
             rest=Signal::derive(move || sentence.get().1)
         />
-        {reactive_view(move || console_issue(state))}
+        {banner::banner(state)}
         {reactive_view(move || match count.get() {
             _ if loading.get() => view! { <LoadingState/> }.into_any(),
             0 => no_cluster::next_step(session.as_ref()),
@@ -64,24 +64,6 @@ pub fn FleetPage() -> impl IntoView {
         })}
     }
     .into_any()
-}
-
-/// The worst issue about Quorate itself, which no row would show.
-fn console_issue(state: RwSignal<PageState>) -> Option<AnyView> {
-    let worst = state.with(|state| {
-        let worst = state
-            .navigation
-            .console
-            .iter()
-            .max_by_key(|issue| issue.severity)?;
-        Some((
-            headline(worst, &Default::default(), &[]),
-            Tone::of_severity(worst.severity),
-        ))
-    });
-    let (text, tone) = worst?;
-    let button = view! { <a class="button button-primary" href=path("/issues")>{common::cluster::WHAT_TO_DO}</a> }.into_any();
-    Some(view! { <Banner tone fact=text.fact consequence=text.consequence button/> }.into_any())
 }
 
 /// Each cluster with its members.
@@ -97,7 +79,16 @@ fn Cards() -> impl IntoView {
         }
         fleet
     });
-    let cards = move || fleet.with(|fleet| fleet.iter().map(cluster_card).collect_view());
+    let in_banner = memo(move || state.with(banner::covered_clusters));
+    let cards = move || {
+        let in_banner = in_banner.get();
+        fleet.with(|fleet| {
+            fleet
+                .iter()
+                .map(|cluster| cluster_card(cluster, !in_banner.contains(&cluster.name)))
+                .collect_view()
+        })
+    };
     view! {
         <div class="fleet-columns">
             <div class="fleet-main">{reactive_view(cards)}</div>

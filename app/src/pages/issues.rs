@@ -6,6 +6,7 @@ use quorate_domain::{
     host_outage::{members_of, merge},
     job::{LikelyJob, listed_job},
     text::first_sentence,
+    urgency::rank,
     view::issues_by_severity,
 };
 use quorate_model::{ClusterName, ClusterSummary, Goal, Issue, Permission, Severity};
@@ -79,8 +80,7 @@ struct IssueRow {
 fn issues(fleet: &[ClusterSummary], console: &[Issue], outages: &[Issue]) -> Vec<IssueRow> {
     // The server sends only the outages that the user may see.
     let mut all = merge(issues_by_severity(fleet, console), outages, |_| true);
-    // A cluster that does not serve comes before the older failures that led to it.
-    all.sort_by_key(|(_, issue)| std::cmp::Reverse((issue.severity, issue.code.is_outage())));
+    all.sort_by_key(|(_, issue)| std::cmp::Reverse(rank(issue)));
     all.into_iter()
         .map(|(name, issue)| {
             let cluster = fleet

@@ -2,11 +2,14 @@
 //! draw either.
 
 use quorate_model::{
-    Action, ClusterView, Goal, Issue, IssueCode, PictureMember, PlanState, PolicyState, Quorum,
-    Severity, Verdict,
+    Action, ClusterSummary, ClusterView, Goal, Issue, IssueCode, PictureMember, PlanState,
+    PolicyState, Quorum, Severity, Verdict,
 };
 
-use super::job::{LikelyJob, likely_job};
+use super::{
+    host_outage::{LocatedIssue, merge},
+    job::{LikelyJob, likely_job},
+};
 use crate::text;
 
 /// What the numbers alone mean. `None`: all voters replicate, and a failure is tolerated.
@@ -56,6 +59,39 @@ const fn is_absence(issue: &Issue) -> bool {
             | IssueCode::MemberFault
             | IssueCode::MemberNotReplicating
     )
+}
+
+/// Higher is more urgent. A cluster that does not serve comes before the older failures that led to it.
+#[must_use]
+pub const fn rank(issue: &Issue) -> (Severity, bool) {
+    (issue.severity, issue.code.is_outage())
+}
+
+/// The issue for the banner of the fleet. Planned work and remarks about a healthy cluster get none.
+/// `outages` are those that the reader may see.
+#[must_use]
+pub fn most_urgent<'a>(
+    fleet: impl IntoIterator<Item = &'a ClusterSummary>,
+    outages: &[Issue],
+) -> Option<LocatedIssue> {
+    let mut urgent = Vec::new();
+    for cluster in fleet {
+        let is_urgent = |issue: &&Issue| match issue.severity {
+            _ if issue.muted => false,
+            Severity::Critical => true,
+            Severity::Warning if issue.code == IssueCode::PolicyWaits => cluster.proposal.is_some(),
+            Severity::Warning => {
+                issue.code.affects_verdict() || cluster.verdict == Verdict::Unknown
+            }
+            Severity::Info => false,
+        };
+        let issues = cluster.issues.iter().filter(is_urgent);
+        urgent.extend(issues.map(|issue| (Some(cluster.name.clone()), issue.clone())));
+    }
+    // A host is the likely cause of other issues of its rank.
+    merge(urgent, outages, |_| true)
+        .into_iter()
+        .min_by_key(|(_, issue)| std::cmp::Reverse((rank(issue), issue.host.is_some())))
 }
 
 /// The subject of a page's only banner.

@@ -18,10 +18,10 @@ use crate::{
 };
 
 #[must_use]
-pub fn cluster_card(cluster: &ClusterSummary) -> AnyView {
+pub fn cluster_card(cluster: &ClusterSummary, shows_issue: bool) -> AnyView {
     let name = cluster.name.to_string();
     let href = cluster_path(&name);
-    let issue = cluster.issues.first().map(|issue| {
+    let issue = cluster.issues.first().filter(|_| shows_issue).map(|issue| {
         let class = format!("notice {}", Tone::of_severity(issue.severity).class());
         let shown = headline(issue, &cluster.quorum, &cluster.members);
         view! { <p class=class>{format!("{} {}", shown.fact, shown.consequence)}</p> }

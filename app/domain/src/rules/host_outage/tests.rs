@@ -9,6 +9,7 @@ use crate::{
     host_jobs::HostedClusters,
     hosts::{ClusterPlacements, HostMap, Placement},
     test_cluster::TestCluster,
+    urgency::most_urgent,
     view::summary,
 };
 
@@ -175,4 +176,30 @@ fn pod_gets_the_commands_of_a_pod() {
         vec![TestCluster::voters(3)],
     );
     assert!(unknown.host("bao-2").reboot().is_err());
+}
+
+#[test]
+fn fleet_shows_a_lost_quorum_before_a_host_and_no_planned_stop() {
+    let urgent = |clusters: [TestCluster; 2]| {
+        let site = Site::new(clusters);
+        let outage = site.host("db-3").outage(&BTreeSet::new(), site.now);
+        let outages = Vec::from_iter(outage.map(|(_, issue)| issue));
+        let fleet = site.clusters.values().map(|(row, _)| &**row);
+        most_urgent(fleet, &outages).map(|(_, issue)| issue.code)
+    };
+    let healthy = || TestCluster::voters(3);
+    let lost = without_n3(3).silent("n1").names("n2", None);
+    assert_eq!(
+        urgent([healthy(), without_n3(3).in_maintenance("n3")]),
+        None
+    );
+    assert_eq!(
+        urgent([healthy(), without_n3(3)]),
+        Some(IssueCode::MemberUnreachable)
+    );
+    assert_eq!(
+        urgent([without_n3(3), without_n3(3)]),
+        Some(IssueCode::HostDown)
+    );
+    assert_eq!(urgent([without_n3(3), lost]), Some(IssueCode::NoQuorum));
 }
