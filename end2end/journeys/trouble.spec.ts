@@ -110,7 +110,11 @@ test("pages in trouble have one banner and one tone", { tag: "@full" }, async ({
     await expectTone("tone-bad", banner);
     await expect(page.locator("main .button-primary")).toHaveText("How to start the members", LONG);
     await expect(banner.getByRole("link", { name: "Recover…" })).toBeHidden();
+    const missing = page.locator(".issue-title", { hasText: "is unreachable" });
+    await expect(missing).toHaveCount(2, LONG);
+    await expect(missing.first()).toBeHidden();
     await cluster.openDetails();
+    await expect(missing.first()).toBeVisible();
     await expect(banner.getByText("Start n2 or n3.")).toBeVisible();
     await expect(banner.getByRole("link", { name: "Recover…" })).toBeVisible();
     // The survivor does not look like the dead members.

@@ -116,6 +116,22 @@ pub struct Notices {
     pub issues: Vec<Issue>,
 }
 
+impl Notices {
+    /// Whether the banner reports an outage, and this issue only names a member that is missing.
+    #[must_use]
+    pub fn is_detail_of_banner(&self, issue: &Issue) -> bool {
+        self.banner == Some(Banner::Issue)
+            && self
+                .issues
+                .first()
+                .is_some_and(|first| first.code.is_outage())
+            && matches!(
+                issue.code,
+                IssueCode::MemberUnreachable | IssueCode::MemberSealed
+            )
+    }
+}
+
 /// `running` is the action of the running change, if it is known. `has_maintenance` includes requests
 /// that wait, which a view does not have.
 #[must_use]
@@ -281,5 +297,18 @@ mod tests {
             address: "https://n3.example:8200".to_owned(),
             member: Some("n3".into()),
         }));
+    }
+
+    #[test]
+    fn missing_members_are_details_only_of_an_outage() {
+        let details = |voters: u32| {
+            let cluster = TestCluster::voters(voters).poll().silent("n2").silent("n3");
+            let shown = notices(&cluster.poll().later(60_000).view(), None, false);
+            let issues = shown.issues.iter();
+            issues
+                .filter(|issue| shown.is_detail_of_banner(issue))
+                .count()
+        };
+        assert_eq!((details(3), details(5)), (2, 0));
     }
 }

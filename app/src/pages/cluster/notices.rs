@@ -45,7 +45,8 @@ pub fn notices(cluster: LiveCluster) -> AnyView {
             )
         })
     });
-    let (urgent, others) = issues(cluster, shown);
+    let urgent = issues(cluster, shown, URGENT);
+    let others = issues(cluster, shown, BELOW);
     let is_proposal = is_banner(Subject::Proposal);
     let proposal = reactive_view(move || is_proposal.get().then(|| proposal(cluster, shown)));
     let has_policy = banner_has_policy(cluster, shown);
@@ -110,22 +111,20 @@ fn job_button(
     })
 }
 
-/// The issue in the banner, if the banner has one, and the other issues.
-fn issues(cluster: LiveCluster, shown: Memo<Notices>) -> (AnyView, AnyView) {
-    let all = memo(move || shown.with(keys));
-    let list = move |is_urgent: bool| {
-        let part = move || {
-            let mut keys = all.get();
-            keys.retain(|key| key.starts_with(URGENT) == is_urgent);
-            keys
-        };
-        keyed_list(part, move |key| issue(cluster, shown, key))
-    };
-    (list(true), list(false))
+/// The issues whose keys begin with `place`.
+fn issues(cluster: LiveCluster, shown: Memo<Notices>, place: char) -> AnyView {
+    let own = memo(move || {
+        let mut own = shown.with(keys);
+        own.retain(|key| key.starts_with(place));
+        own
+    });
+    keyed_list(move || own.get(), move |key| issue(cluster, shown, key))
 }
 
-/// Begins the key of the issue that is shown in full.
+/// The places of an issue: the banner, a line in its details, and a line below it.
 const URGENT: char = '!';
+const DETAIL: char = '_';
+const BELOW: char = '-';
 
 /// A unique key for each issue. Texts change every second, for example with the duration of a
 /// silence. The keys do not, so an open issue stays open and a focused button keeps the focus.
@@ -133,10 +132,14 @@ fn keys(shown: &Notices) -> Vec<String> {
     let mut keys = Vec::with_capacity(shown.issues.len());
     for issue in &shown.issues {
         let member = issue.member.as_ref().map_or("", |id| id.as_str());
-        let mut key = format!("{} {member}", issue.code.as_str());
-        if keys.is_empty() && shown.banner == Some(Subject::Issue) {
-            key.insert(0, URGENT);
-        }
+        let place = if keys.is_empty() && shown.banner == Some(Subject::Issue) {
+            URGENT
+        } else if shown.is_detail_of_banner(issue) {
+            DETAIL
+        } else {
+            BELOW
+        };
+        let mut key = format!("{place}{} {member}", issue.code.as_str());
         while keys.contains(&key) {
             key.push('+');
         }
@@ -198,6 +201,7 @@ fn issue(cluster: LiveCluster, shown: Memo<Notices>, key: String) -> AnyView {
     let has_policy = banner_has_policy(cluster, shown);
     let details = view! {
         {advice(cluster, shown, key, memo(move || texts.get().causes))}
+        {issues(cluster, shown, DETAIL)}
         {reactive_view(move || has_policy.get().then(|| policy(cluster, true)))}
     }
     .into_any();
@@ -230,7 +234,7 @@ fn advice(
         let (jobs, member) = offered.get()?;
         let mut buttons = Vec::new();
         for job in jobs {
-            let id = format!("fix-{id}-{}", buttons.len());
+            let id = format!("fix-{}-{}", id.trim_start_matches(BELOW), buttons.len());
             buttons.extend(job_button(cluster, job, ButtonStyle::Plain, id));
         }
         buttons.extend(member.map(|(id, name)| {
