@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_model::{
-    ClusterName, HostOutageCause, HostedMember, Issue, IssueCode, IssueHost, MemberId, Statement,
-    Timestamp, Verdict,
+    ClusterName, HostOutageCause, HostedMember, Issue, IssueCode, IssueHost, MemberId, Severity,
+    Statement, Timestamp, Verdict,
 };
 
 use super::host_jobs::{HostStatus, Resident};
@@ -93,8 +93,18 @@ impl HostStatus<'_> {
             .map(Resident::silence)
             .collect::<Option<_>>()?;
         let since = silences.iter().map(|issue| issue.since).max()?;
-        let severity = silences.iter().map(|issue| issue.severity).max()?;
         let has_leader_contact = silences.iter().any(|issue| issue.has_leader_contact);
+        let muted = silences.iter().all(|issue| issue.muted);
+        let lacks_quorum = self
+            .residents
+            .iter()
+            .any(|resident| resident.cluster.verdict == Verdict::NoQuorum);
+        // As severe as the consequence that its text names.
+        let severity = if lacks_quorum && !muted && !has_leader_contact {
+            Severity::Critical
+        } else {
+            silences.iter().map(|issue| issue.severity).max()?
+        };
         // Otherwise Quorate itself may be cut off.
         let reaches_others = self
             .residents
@@ -132,7 +142,7 @@ impl HostStatus<'_> {
         let fact = text::outage(&name, cause, now.since(since));
         let statement = Statement::new(format!("{fact} {consequence}"), steps);
         let issue = Issue {
-            muted: silences.iter().all(|issue| issue.muted),
+            muted,
             host: Some(Box::new(IssueHost { name, members })),
             // The issues of the members restrict the changes in their clusters.
             restriction: None,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_model::{Deployment, HostAliases, Severity, StatefulSet};
+use quorate_model::{Deployment, HostAliases, StatefulSet};
 
 use super::*;
 use crate::{
@@ -202,4 +202,23 @@ fn fleet_shows_a_lost_quorum_before_a_host_and_no_planned_stop() {
         Some(IssueCode::HostDown)
     );
     assert_eq!(urgent([without_n3(3), lost]), Some(IssueCode::NoQuorum));
+}
+
+#[test]
+fn host_is_critical_once_a_cluster_has_no_quorum() {
+    let mut site = Site::new([without_n3(5), without_n3(5)]);
+    for (verdict, expected) in [
+        (Verdict::AtRisk, Severity::Warning),
+        (Verdict::NoQuorum, Severity::Critical),
+    ] {
+        for (row, _) in site.clusters.values_mut() {
+            let row = Arc::make_mut(row);
+            row.verdict = verdict;
+            for issue in &mut row.issues {
+                issue.severity = Severity::Warning;
+            }
+        }
+        let outage = site.host("db-3").outage(&BTreeSet::new(), site.now);
+        assert_eq!(outage.unwrap().1.severity, expected);
+    }
 }
