@@ -1,5 +1,7 @@
 //! The JSON documents that receivers are sent.
 
+use std::collections::BTreeSet;
+
 use quorate_app::{
     base::{BasePath, segment},
     words::{self, issues, notifications},
@@ -120,8 +122,24 @@ pub fn alertmanager(notification: &Notification, links: &Links) -> Value {
     let Notification { issues, open, .. } = notification;
     let is_listed = |issue: &&NotifiedIssue| issues.iter().all(|other| other.id != issue.id);
     let all = issues.iter().chain(open.iter().filter(is_listed));
-    all.map(|issue| alert(issue, notification.sent_at, links))
+    all.flat_map(|issue| alerts_of(issue, notification.sent_at, links))
         .collect()
+}
+
+/// A host has one alert for each of its clusters, so that no route by cluster misses it.
+fn alerts_of(notified: &NotifiedIssue, sent_at: Timestamp, links: &Links) -> Vec<Value> {
+    let common = alert(notified, sent_at, links);
+    let members = notified.issue.host.iter().flat_map(|host| &host.members);
+    let clusters: BTreeSet<&str> = members.map(|member| member.cluster.as_str()).collect();
+    if clusters.is_empty() {
+        return vec![common];
+    }
+    let of_cluster = |cluster: &str| {
+        let mut own = common.clone();
+        own["labels"]["cluster"] = json!(cluster);
+        own
+    };
+    clusters.into_iter().map(of_cluster).collect()
 }
 
 fn alert(notified: &NotifiedIssue, sent_at: Timestamp, links: &Links) -> Value {
@@ -176,7 +194,7 @@ pub fn test_alertmanager(severity: Severity, now: Timestamp) -> Value {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_model::{Issue, IssueCode, NextStep, Statement};
+    use quorate_model::{HostedMember, Issue, IssueCode, IssueHost, NextStep, Statement};
 
     use super::*;
 
@@ -265,5 +283,29 @@ mod tests {
                 "no-leader keys 2026-11-21T14:12:56.000Z",
             ]
         );
+    }
+
+    #[test]
+    fn dead_host_has_one_alert_for_each_cluster() {
+        let members = [("a", "n1"), ("a", "n2"), ("b", "n1")].map(|(cluster, id)| HostedMember {
+            cluster: cluster.into(),
+            id: id.into(),
+            name: id.to_owned(),
+            role: None,
+        });
+        let mut notification = notification();
+        notification.issues.clear();
+        let outage = &mut notification.open[0];
+        outage.cluster = None;
+        outage.issue.host = Some(Box::new(IssueHost {
+            name: "db-2".to_owned(),
+            members: members.into(),
+        }));
+        let alerts = alertmanager(&notification, &links());
+        assert_eq!(alerts.as_array().unwrap().len(), 2);
+        for (at, cluster) in ["a", "b"].into_iter().enumerate() {
+            assert_eq!(alerts[at]["labels"]["cluster"], cluster);
+            assert_eq!(alerts[at]["labels"]["host"], "db-2");
+        }
     }
 }
