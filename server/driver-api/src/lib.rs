@@ -130,6 +130,8 @@ pub enum Depth {
 /// What [`Driver::test_restart`] is for.
 #[derive(Clone, Debug)]
 pub enum RestartTest {
+    /// A list of many clusters, which may stay open. Only tests that do not load the cluster.
+    Overview,
     /// An answer that reserves nothing. An earlier result of this age is enough.
     Preview { max_age: Duration },
     /// These members are about to stop.

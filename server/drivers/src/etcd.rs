@@ -263,6 +263,7 @@ impl Backend for Etcd {
                 }
             }
             RestartTest::Grant { .. } => self.renew_survey(Duration::ZERO),
+            RestartTest::Overview => self.renew_survey(Duration::from_secs(1)),
             RestartTest::Preview { max_age } => {
                 self.renew_survey(max_age.min(Duration::from_secs(1)))
             }

@@ -317,11 +317,14 @@ impl Backend for Openbao {
     }
 
     async fn test_restart(&self, test: RestartTest) -> bool {
+        if matches!(test, RestartTest::Overview) && !self.is_seal_test_cheap().await {
+            return false;
+        }
         let before = self.seal_test.value();
         self.seal_test.finish().await;
         self.renew_seal_test(match test {
             RestartTest::Preview { max_age } => max_age,
-            RestartTest::Grant { .. } => Duration::ZERO,
+            RestartTest::Overview | RestartTest::Grant { .. } => Duration::ZERO,
         });
         self.seal_test.finish().await;
         matches!(before, Some(Note::SealUnusable { .. })) || self.seal_test.value() != before

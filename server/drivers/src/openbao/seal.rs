@@ -31,6 +31,18 @@ const CHEAP: Duration = Duration::from_secs(2);
 const MOST_TYPE_CHARACTERS: usize = 32;
 
 impl Openbao {
+    /// Whether the leader reports a seal whose test needs no snapshot.
+    pub(super) async fn is_seal_test_cheap(&self) -> bool {
+        let Some(leader) = self.cluster.state().leader_url() else {
+            return false;
+        };
+        let call = self
+            .node(&leader, self.cluster.change_timeout)
+            .get_without_token("sys/seal-status");
+        let status: Result<SealStatus, RequestError> = call.json().await;
+        status.is_ok_and(|status| !has_key_service(&status))
+    }
+
     pub(super) fn renew_seal_test(&self, max_age: Duration) {
         let Some(leader) = self.cluster.state().leader_url() else {
             return;
@@ -52,6 +64,11 @@ impl Openbao {
     }
 }
 
+/// A static seal has its key in memory.
+fn has_key_service(status: &SealStatus) -> bool {
+    status.is_automatic() && status.seal != "static"
+}
+
 async fn test(
     status: Call,
     snapshot: Call,
@@ -62,8 +79,7 @@ async fn test(
     if !status.is_automatic() {
         return Ok(Some(Note::ManualUnseal));
     }
-    // A static seal has its key in memory.
-    if status.seal == "static" {
+    if !has_key_service(&status) {
         return Ok(None);
     }
     // The request for the snapshot has the token.

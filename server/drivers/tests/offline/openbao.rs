@@ -7,6 +7,7 @@ mod mutated;
 mod pods;
 mod recorded;
 mod recovery;
+mod seal;
 mod token_end;
 
 use std::sync::Arc;

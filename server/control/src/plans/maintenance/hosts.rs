@@ -27,9 +27,9 @@ use super::{
 };
 use crate::{ControlError, Operator, Result, monitor::ClusterMonitor};
 
-/// The list of hosts tests many clusters, and a test may download a snapshot.
+/// After this time without a test, a host is shown as being checked.
 const TEST_HOLDS: Duration = Duration::from_secs(600);
-/// While a page shows the cluster. A driver repeats an expensive test only after [`TEST_HOLDS`].
+/// While a page shows the cluster.
 const TEST_EVERY: Duration = Duration::from_secs(60);
 /// How long a page waits for tests before it shows that they still run.
 const PAGE_WAITS: Duration = Duration::from_secs(2);
@@ -46,14 +46,7 @@ pub(super) struct RestartTests {
 impl RestartTests {
     async fn run(self: Arc<Self>, monitor: Arc<ClusterMonitor>) {
         let name = monitor.name().clone();
-        if finish_test(
-            &monitor,
-            RestartTest::Preview {
-                max_age: TEST_HOLDS,
-            },
-        )
-        .await
-        {
+        if finish_test(&monitor, RestartTest::Overview).await {
             self.ended.lock().insert(name, Instant::now());
         } else {
             self.ended.lock().remove(&name);
