@@ -80,6 +80,9 @@ pub enum EventKind {
     },
     MembershipChanged {
         text: String,
+        /// The members that it is about.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        member_ids: Vec<MemberId>,
     },
     /// A decision of the cluster's policy, or its pause.
     Policy {
@@ -98,6 +101,9 @@ pub enum EventKind {
         is_snapshot: bool,
         /// It is part of a plan or a maintenance.
         is_step: bool,
+        /// The members that it is about.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        member_ids: Vec<MemberId>,
     },
     Plan {
         #[serde(rename = "text")]
@@ -110,6 +116,9 @@ pub enum EventKind {
         cause: EventCause,
         /// Since its first step began.
         lasted_ms: u64,
+        /// The members that it is about.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        member_ids: Vec<MemberId>,
     },
     MaintenanceStarted {
         members: Vec<String>,
@@ -238,6 +247,7 @@ mod tests {
             },
             EventKind::MembershipChanged {
                 text: "n2 is now a voter.".to_owned(),
+                member_ids: vec!["n2".into()],
             },
             EventKind::Change {
                 id: ChangeId("c-1".to_owned()),
@@ -247,6 +257,7 @@ mod tests {
                 cause: EventCause::default(),
                 is_snapshot: false,
                 is_step: true,
+                member_ids: vec!["n2".into()],
             },
             EventKind::Stopped { is_orderly: false },
         ];

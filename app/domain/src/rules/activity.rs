@@ -77,7 +77,7 @@ pub fn digest(events: &[Event]) -> Vec<ActivityItem> {
 
 fn supersedes(other: &Event, event: &Event) -> bool {
     match (&event.what, &other.what) {
-        (EventKind::MembershipChanged { text }, EventKind::Change { outcome, .. }) => {
+        (EventKind::MembershipChanged { text, .. }, EventKind::Change { outcome, .. }) => {
             outcome.as_ref() == Some(text) && follows_soon(other, event)
         }
         (what, others) => match (issue(what), issue(others)) {

@@ -189,12 +189,9 @@ pub fn is_about(event: &Event, member: &MemberView) -> bool {
     match &event.what {
         EventKind::MaintenanceStarted { members, .. }
         | EventKind::MaintenanceEnded { members, .. } => members.iter().any(|name| is_name(name)),
-        // These events have their members only in words.
-        EventKind::Change { title: text, .. }
-        | EventKind::Plan { title: text, .. }
-        | EventKind::MembershipChanged { text } => text
-            .split_whitespace()
-            .any(|word| is_name(word.trim_end_matches(['.', ',', ';', ':']))),
+        EventKind::Change { member_ids, .. }
+        | EventKind::Plan { member_ids, .. }
+        | EventKind::MembershipChanged { member_ids, .. } => member_ids.contains(&member.id),
         other => other.member() == Some(&member.id),
     }
 }
@@ -273,14 +270,15 @@ mod tests {
     }
 
     #[test]
-    fn activity_needs_the_whole_name() {
+    fn activity_goes_by_id_and_not_by_words() {
         let view = TestCluster::voters(3).view();
-        let changed = |text: &str| EventKind::MembershipChanged {
+        let changed = |text: &str, id: &str| EventKind::MembershipChanged {
+            member_ids: vec![id.into()],
             text: text.to_owned(),
         };
         for (what, expected) in [
-            (changed("Added n1."), true),
-            (changed("n10 is now a voter."), false),
+            (changed("A learner joined.", "n1"), true),
+            (changed("n2 moved to n1.", "n2"), false),
             (
                 EventKind::LeaderLost {
                     member: "n1".into(),

@@ -97,7 +97,7 @@ fn words(event: &Event) -> Words {
             lasted_ms,
             ..
         } => issue_ended(cluster, *code, member_name, text, *lasted_ms),
-        EventKind::MembershipChanged { text } | EventKind::Policy { text } => {
+        EventKind::MembershipChanged { text, .. } | EventKind::Policy { text } => {
             statement(Tone::Neutral, cluster, text)
         }
         EventKind::Change {
@@ -114,6 +114,7 @@ fn words(event: &Event) -> Words {
             outcome,
             cause,
             lasted_ms,
+            ..
         } => {
             let (tone, what) = plan_state(*state, *was_paused, *lasted_ms);
             let outcome = outcome.iter().filter(|_| *state != PlanState::Succeeded);

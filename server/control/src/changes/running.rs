@@ -575,6 +575,13 @@ pub(crate) fn audited_state(view: &ClusterView, checks: &[Check]) -> Value {
 
 /// The event for the start or end of a change.
 pub(crate) fn change_event(change: &Change) -> EventKind {
+    // The backend may choose the ID of a new member.
+    let seen = change.seen.iter().flat_map(|seen| &seen.members);
+    let added = seen
+        .map(|member| &member.id)
+        .filter(|id| change.before.members.iter().all(|old| old.id != **id));
+    let mut member_ids: Vec<_> = added.chain(change.action.member()).cloned().collect();
+    member_ids.dedup();
     EventKind::Change {
         id: change.id.clone(),
         state: change.state,
@@ -587,5 +594,6 @@ pub(crate) fn change_event(change: &Change) -> EventKind {
         },
         is_snapshot: matches!(change.action, Action::Snapshot),
         is_step: change.part_of.is_some(),
+        member_ids,
     }
 }

@@ -379,7 +379,10 @@ mod tests {
         let cluster = ClusterName::from("demo");
         for number in 0..count {
             let text = format!("Membership {number}.");
-            let what = vec![EventKind::MembershipChanged { text }];
+            let what = vec![EventKind::MembershipChanged {
+                text,
+                member_ids: Vec::new(),
+            }];
             control.monitor.events.add(&cluster, control.now(), what);
         }
     }

@@ -1,6 +1,6 @@
 //! The events of plans and maintenance.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_model::{ClusterName, EventCause, EventKind, Maintenance, Plan, PlanState};
 
@@ -18,7 +18,13 @@ pub(super) fn record_plan(monitor: &Monitor, before: Option<PlanState>, plan: &P
     let why_paused = plan.waiting_for.clone();
     let why_paused = why_paused.filter(|_| plan.state == PlanState::Paused);
     let actor = plan.actor().map(|actor| actor.name.clone());
+    let members: BTreeSet<_> = plan
+        .steps
+        .iter()
+        .filter_map(|step| step.member_id.clone())
+        .collect();
     let what = EventKind::Plan {
+        member_ids: members.into_iter().collect(),
         title: plan.title.clone(),
         state: plan.state,
         was_paused: before == Some(PlanState::Paused),

@@ -80,14 +80,15 @@ async fn promotes_learner_and_confirms_by_polling() {
             .events(&fixture.ada, Some(CLUSTER), 30)
             .await;
         let events = events.unwrap();
+        let is_promoted = |ids: &[quorate_model::MemberId]| ids.iter().eq(change.action.member());
         let recorded = |wanted: ChangeState| {
             events.iter().any(
-                |event| matches!(&event.what, EventKind::Change { state, .. } if *state == wanted),
+                |event| matches!(&event.what, EventKind::Change { state, member_ids, .. } if *state == wanted && is_promoted(member_ids)),
             )
         };
         let mut membership = events
             .iter()
-            .filter(|event| matches!(&event.what, EventKind::MembershipChanged { .. }));
+            .filter(|event| matches!(&event.what, EventKind::MembershipChanged { member_ids, .. } if is_promoted(member_ids)));
         let all = recorded(ChangeState::Running) && recorded(ChangeState::Succeeded);
         (all && membership.next().is_some()).then_some(())
     })

@@ -40,7 +40,7 @@ async fn membership_events(console: &Fixture) -> Vec<String> {
     let events = events.unwrap().into_iter().rev();
     events
         .filter_map(|event| match event.what {
-            EventKind::MembershipChanged { text } => Some(text),
+            EventKind::MembershipChanged { text, .. } => Some(text),
             _ => None,
         })
         .collect()

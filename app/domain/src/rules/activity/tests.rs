@@ -200,6 +200,7 @@ fn change(state: ChangeState) -> EventKind {
         cause: cause(),
         is_snapshot: false,
         is_step: false,
+        member_ids: Vec::new(),
     }
 }
 
@@ -211,6 +212,7 @@ fn plan(state: PlanState) -> EventKind {
         outcome: None,
         cause: cause(),
         lasted_ms: 3_240_000,
+        member_ids: Vec::new(),
     }
 }
 
@@ -321,6 +323,7 @@ fn digest_ids(happened: Vec<(u64, EventKind)>) -> Vec<u64> {
 fn digest_lists_a_change_once() {
     let effect = || EventKind::MembershipChanged {
         text: "n4 is no longer a member.".to_owned(),
+        member_ids: Vec::new(),
     };
     let happened = vec![
         (0, change(ChangeState::Running)),

@@ -148,6 +148,17 @@ fn keep_zones(observation: &mut Observation, last: &Membership) {
     }
 }
 
+/// Those that have joined, left, or got another role or address.
+fn changed_members(old: &Membership, new: &Membership) -> Vec<MemberId> {
+    let all = old.members.iter().chain(&new.members);
+    let mut ids: BTreeSet<MemberId> = all.map(|member| member.id.clone()).collect();
+    ids.retain(|id| {
+        let both = old.member(id).zip(new.member(id));
+        both.is_none_or(|(old, new)| old.role != new.role || old.address != new.address)
+    });
+    ids.into_iter().collect()
+}
+
 fn answering_members(view: &ClusterView) -> BTreeSet<MemberId> {
     let answers = |member: &&MemberView| {
         let serves = |status| {
@@ -207,7 +218,8 @@ fn report_changes(
             None if monitor.record_outside_change(old, new) => wording::outside_change(&text),
             None => text,
         };
-        happened.push(EventKind::MembershipChanged { text });
+        let member_ids = changed_members(old, new);
+        happened.push(EventKind::MembershipChanged { text, member_ids });
     }
     let mut summary = PollSummary::of(view, &monitor.state.read().memory, now);
     let before = monitor.summary.lock().clone();

@@ -210,7 +210,10 @@ impl Group {
             events.push(GroupEvent {
                 group: Arc::clone(name),
                 at: now,
-                kind: EventKind::MembershipChanged { text },
+                kind: EventKind::MembershipChanged {
+                    text,
+                    member_ids: Vec::new(),
+                },
             });
         }
         *reported = current;

@@ -112,7 +112,7 @@ fn membership_event_uses_leaders_count() {
     let [
         GroupEvent {
             group,
-            kind: EventKind::MembershipChanged { text },
+            kind: EventKind::MembershipChanged { text, .. },
             ..
         },
     ] = found.as_slice()
@@ -125,7 +125,7 @@ fn membership_event_uses_leaders_count() {
     table.settle(PollCoverage::Partial, at(4));
     let found = events(&mut table, 4);
     assert!(
-        matches!(found.as_slice(), [GroupEvent { kind: EventKind::MembershipChanged { text }, .. }]
+        matches!(found.as_slice(), [GroupEvent { kind: EventKind::MembershipChanged { text, .. }, .. }]
             if text == "1 voter and 2 learners. Before: 4 voters."),
         "{found:?}"
     );
