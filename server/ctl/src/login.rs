@@ -1,6 +1,6 @@
 //! `quorate login` and `quorate logout`.
 
-use std::{path::PathBuf, time::Duration};
+use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use clap::Args;
 use quorate_api::{
@@ -8,6 +8,7 @@ use quorate_api::{
     client::{ApiClient, ClientError},
     endpoints::{EndLogin, PollLogin, StartLogin},
 };
+use reqwest::Url;
 
 use crate::{
     connection::{api_token, canonical_url, connect, select_login},
@@ -34,10 +35,18 @@ impl LoginArgs {
 
     /// An earlier token of this server stays valid until the logout, because a running request may use it.
     async fn execute(self) -> Result<Exit, CtlError> {
-        let mut login =
-            select_login(self.url.as_deref(), self.ca_file.as_deref()).map_err(misused)?;
+        let mut login = select_login(
+            self.url.as_deref().map(without_code_page),
+            self.ca_file.as_deref(),
+        )
+        .map_err(misused)?;
         let url = login.url.clone();
         let client = connect(&url, "", login.authorities.as_deref()).map_err(misused)?;
+        if is_unencrypted(&url) {
+            output::print_error(format!(
+                "quorate: {url} is not encrypted, so others on the network could read your token; use https"
+            ));
+        }
         // Fails before the person goes to the browser.
         saved_logins::update(|_| {}).map_err(misused)?;
         let token = wait_for_token(&client).await?;
@@ -62,6 +71,24 @@ impl LoginArgs {
         warn_of_api_token();
         Ok(Exit::Done)
     }
+}
+
+/// People paste the address of the page that asks for the code. A base path of that name needs its last slash.
+fn without_code_page(url: &str) -> &str {
+    let server = url.strip_suffix("/device");
+    server
+        .filter(|server| !server.ends_with(":/"))
+        .unwrap_or(url)
+}
+
+/// Whether requests leave this machine as plain text.
+fn is_unencrypted(url: &str) -> bool {
+    Url::parse(url).is_ok_and(|url| {
+        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        let is_local =
+            host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
+        url.scheme() == "http" && !is_local
+    })
 }
 
 async fn wait_for_token(client: &ApiClient) -> Result<PersonalToken, CtlError> {
@@ -157,4 +184,35 @@ fn warn_of_api_token() {
 
 fn misused(error: anyhow::Error) -> CtlError {
     CtlError::Ended(Exit::Usage, format!("{error:#}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn page_for_the_code_names_its_server() {
+        assert_eq!(
+            without_code_page("https://raft.example/q/device"),
+            "https://raft.example/q"
+        );
+        for url in ["https://device", "https://raft.example/device/"] {
+            assert_eq!(without_code_page(url), url);
+        }
+    }
+
+    #[test]
+    fn only_http_to_another_machine_is_unencrypted() {
+        for url in ["http://10.0.0.1/", "http://localhost.example/"] {
+            assert!(is_unencrypted(url), "{url}");
+        }
+        for url in [
+            "https://raft.example/",
+            "http://localhost:7878/",
+            "http://127.0.0.1/",
+            "http://[::1]/",
+        ] {
+            assert!(!is_unencrypted(url), "{url}");
+        }
+    }
 }
