@@ -1,6 +1,6 @@
 //! Signing in by one-time link and by password, and setting a password.
 
-use quorate_control::{Control, ControlError, everywhere};
+use quorate_control::{BREAK_GLASS, Control, ControlError, SessionRecord, everywhere};
 use quorate_model::{
     AccessRole, AuthMethod, Secret, Source,
     audit::{EntryKind, Filter, Outcome},
@@ -327,4 +327,32 @@ async fn password_change_needs_current_one_and_ends_other_sessions() {
             .await
             .is_ok()
     );
+}
+
+#[tokio::test]
+async fn invitation_outlasts_emergency_access() {
+    let fixture = AccountFixture::open().await;
+    let (accounts, sign_in) = (&fixture.control.accounts, &fixture.control.sign_in);
+    let (machine, local) = (fixture.machine(), source("127.0.0.1"));
+    let link = sign_in
+        .break_glass_link(&machine, "the provider is down")
+        .await
+        .unwrap();
+    let entered = sign_in.by_break_glass(&link, &local).await.unwrap();
+    let record = SessionRecord {
+        account: Some(BREAK_GLASS.to_owned()),
+        data: Default::default(),
+        expires_at: fixture.control.now().plus_ms(3_600_000),
+        peer: None,
+        user_agent: None,
+    };
+    let sessions = &fixture.control.sessions;
+    sessions.insert("emergency", record).await.unwrap();
+    let root = sign_in
+        .break_glass_operator(&entered, "emergency", local)
+        .unwrap();
+    let grants = everywhere(&[AccessRole::Admin]);
+    let (_, invitation) = accounts.create(&root, "ada", grants).await.unwrap();
+    sessions.delete("emergency").await.unwrap();
+    assert!(accounts.of_link(&invitation).await.unwrap().is_some());
 }
