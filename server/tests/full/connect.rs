@@ -155,7 +155,7 @@ async fn new_user_connects_openbao() {
     assert_eq!(connected["name"], "openbao");
     // The printed policy allows no restore, and the printed step adds that.
     let restore = &connected["readiness"]["items"][5];
-    let lacks = "lacks `update` on sys/storage/raft/snapshot";
+    let lacks = "token is not allowed to restore a snapshot";
     assert!(
         restore["text"].as_str().unwrap().contains(lacks),
         "{restore}"

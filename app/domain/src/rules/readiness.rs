@@ -178,7 +178,7 @@ impl<'a> ReadinessFacts<'a> {
                 words::allow_changes(self.registration(), self.is_server_read_only),
             ),
             ReasonCode::NotSupported => match self.permission_step(verbs) {
-                Some(step) => missing(text, step),
+                Some(step) => missing(self.denied_job(verbs).unwrap_or(text), step),
                 None => Gap::NotApplicable(text),
             },
             _ => {
@@ -191,6 +191,17 @@ impl<'a> ReadinessFacts<'a> {
                 missing(text, step.unwrap_or_else(|| self.repair_step()))
             }
         }
+    }
+
+    /// Names the first of `verbs` that lacks only a permission.
+    fn denied_job(&self, verbs: &[Verb]) -> Option<String> {
+        let view = self.view();
+        verbs.iter().find_map(|verb| {
+            let denied = capability::of(&view.capabilities, *verb).filter(|own| !own.supported)?;
+            let step =
+                text::of_backend(view.kind).permission_step(None, &[denied.note.as_deref()?]);
+            step.and(words::token_may_not(*verb))
+        })
     }
 
     /// `None` if no permission would help.

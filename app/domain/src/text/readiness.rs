@@ -2,7 +2,7 @@
 
 use quorate_model::{
     ClusterView, Deployment, Installation, MemberId, Quorum, ReadinessCode, ReadinessItem,
-    ReadinessState, Registration, RestorableSnapshot, RestoreLevel, RestoreTest, Timestamp,
+    ReadinessState, Registration, RestorableSnapshot, RestoreLevel, RestoreTest, Timestamp, Verb,
     Verdict,
 };
 
@@ -32,9 +32,11 @@ pub fn sentence(verdict: Verdict, items: &[ReadinessItem]) -> String {
             "Quorate cannot tell yet whether you could {}.",
             alternatives(&unknown)
         ),
-        (0, count) => format!("Quorate has no evidence for {count} of these cases yet."),
+        (0, count) => {
+            format!("Quorate cannot tell yet whether you are ready: {count} checks have no result.")
+        }
         (1..=3, _) => format!("{you} could not {}.", alternatives(&missing)),
-        (count, _) => format!("{you} are not ready for {count} of these cases."),
+        (count, _) => format!("{you} are not ready for an emergency: {count} checks fail."),
     }
 }
 
@@ -52,6 +54,18 @@ const fn job(code: ReadinessCode) -> &'static str {
 
 fn ago(age_ms: u64) -> String {
     format!("{} ago", duration(age_ms))
+}
+
+/// The step names the missing permission.
+pub fn token_may_not(verb: Verb) -> Option<String> {
+    let what = match verb {
+        Verb::Recover => "restore a snapshot",
+        Verb::Snapshot => "take a snapshot",
+        Verb::Remove => "remove a member",
+        Verb::Promote => "promote a learner",
+        _ => return None,
+    };
+    Some(format!("Quorate's token is not allowed to {what}."))
 }
 
 pub fn state_unknown() -> String {

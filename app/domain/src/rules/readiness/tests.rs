@@ -568,3 +568,26 @@ fn ready_implies_that_planners_accept_after_the_loss() {
         );
     }
 }
+
+#[test]
+fn first_day_is_described_plainly() {
+    let mut site = Prepared::new(cluster(Kind::Openbao, 3));
+    site.report(
+        Verb::Recover,
+        false,
+        "`update` on sys/storage/raft/snapshot",
+    );
+    assert_eq!(
+        site.line(Restore).text,
+        "Quorate's token is not allowed to restore a snapshot."
+    );
+    site.state.registration.hosts.deployment = Deployment::default();
+    site.receivers.clear();
+    let command = site.line(Restart).next_steps.remove(0).command.unwrap();
+    assert_eq!(command, "[clusters.hosts]\ndeployment = \"systemd\"");
+    let sentence = site.assess().sentence;
+    assert!(
+        sentence.ends_with("not ready for an emergency: 4 checks fail."),
+        "{sentence}"
+    );
+}

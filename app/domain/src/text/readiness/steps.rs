@@ -184,8 +184,10 @@ pub fn set_deployment(registration: &Registration) -> NextStep {
     }
     let unit = registration.kind.packaged_unit().unwrap_or_default();
     NextStep::command(
-        format!("If systemd runs them, add this after the block of {name} {then}"),
-        format!("[clusters.hosts]\ndeployment = \"systemd\"\nunit = \"{unit}\""),
+        format!(
+            "If systemd runs them as {unit}.service, add this after the block of {name} {then} Another service also needs unit = \"NAME\"."
+        ),
+        "[clusters.hosts]\ndeployment = \"systemd\"".to_owned(),
     )
 }
 
