@@ -1,6 +1,6 @@
 //! `quorate ctl readiness`: what would work in an emergency.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use futures::{StreamExt as _, stream};
@@ -9,7 +9,7 @@ use quorate_api::{
     client::ApiClient,
     endpoints::{GetReadiness, ListClusters},
 };
-use quorate_model::{ClusterReadiness, NextStep};
+use quorate_model::{ClusterReadiness, NextStep, ReadinessCode, ReadinessItem};
 use serde_json::json;
 
 use crate::{
@@ -41,6 +41,7 @@ impl ReadinessArgs {
         }
         let mut exit = Exit::Done;
         let mut items = Vec::new();
+        let mut receiver_steps = ReceiverSteps::default();
         let check = |name: String| async move {
             let response = client.get(&GetReadiness { name: name.clone() }).await;
             (name, response)
@@ -55,6 +56,7 @@ impl ReadinessArgs {
                 if !items.is_empty() {
                     output::print("");
                 }
+                receiver_steps.shorten(&name, &mut response.value.items);
                 print_readiness(&name, &response.value, output::print);
             }
             if let (None, Some(fields)) = (&self.cluster, response.json.as_object_mut()) {
@@ -68,6 +70,28 @@ impl ReadinessArgs {
             None => output::json(&json!({ "items": items })),
         }
         Ok(exit)
+    }
+}
+
+/// The first cluster that each command was printed for. Clusters share only receivers: any other step is
+/// needed for each, even if it reads the same.
+#[derive(Default)]
+struct ReceiverSteps(BTreeMap<String, String>);
+
+impl ReceiverSteps {
+    fn shorten(&mut self, cluster: &str, items: &mut [ReadinessItem]) {
+        let shared = items
+            .iter_mut()
+            .filter(|item| item.code == ReadinessCode::Notify);
+        for step in shared.flat_map(|item| &mut item.next_steps) {
+            let Some(command) = step.command.clone() else {
+                continue;
+            };
+            let first = self.0.entry(command).or_insert_with(|| cluster.to_owned());
+            if first.as_str() != cluster {
+                *step = NextStep::manual(format!("The step for {first} covers this cluster too."));
+            }
+        }
     }
 }
 
@@ -121,5 +145,31 @@ pub fn print_readiness(cluster: &str, readiness: &ClusterReadiness, print: fn(Te
             print("".into());
             command.lines().for_each(|line| print(line.into()));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_model::ReadinessState;
+
+    use super::*;
+
+    #[test]
+    fn step_of_a_shared_receiver_is_printed_once() {
+        let mut steps = ReceiverSteps::default();
+        let mut has_commands = |cluster: &str, command: &str| {
+            let mut items =
+                [ReadinessCode::Restore, ReadinessCode::Notify].map(|code| ReadinessItem {
+                    code,
+                    state: ReadinessState::Missing,
+                    text: String::new(),
+                    next_steps: vec![NextStep::command("Run it.", command.to_owned())],
+                });
+            steps.shorten(cluster, &mut items);
+            items.map(|item| item.next_steps[0].command.is_some())
+        };
+        assert_eq!(has_commands("a", "test chat"), [true, true]);
+        assert_eq!(has_commands("b", "test chat"), [true, false]);
+        assert_eq!(has_commands("c", "test pager"), [true, true]);
     }
 }
