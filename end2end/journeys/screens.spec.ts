@@ -70,6 +70,7 @@ for (const [naming, stem] of Object.entries(NAMINGS)) {
     await test.step("healthy", async () => {
       await openHealthy(failing.path);
       await expect(cluster.row(failing.member(4))).toContainText(/in sync/i, LONG);
+      await cluster.change("Take snapshot");
       await check("healthy", { fleet: "/", readiness: `${failing.path}/readiness` });
     });
 
@@ -116,6 +117,14 @@ for (const [naming, stem] of Object.entries(NAMINGS)) {
       await expect(cluster.summary).toContainText("No quorum", LONG);
       await expect(cluster.row(failing.member(1))).toContainText("Running, no leader", LONG);
       await check("no-quorum", { fleet: "/", hosts: "/hosts", issues: "/issues", changes: "/changes" });
+    });
+
+    await test.step("the records of the day", async () => {
+      for (const name of ["snapshots", "activity", "audit"]) {
+        await open(`/${name}`);
+        await expect(page.locator("main")).toContainText(failing.name);
+        await checkScreens(page, name);
+      }
     });
 
     await test.step("a small fleet has cards", async () => {
