@@ -191,114 +191,6 @@ async fn restore(fixture: &Fixture, secrets: &SimulatedCluster) {
 }
 
 #[tokio::test]
-async fn busy_day_has_at_most_five_pages() {
-    let folder = tempfile::tempdir().unwrap();
-    let green = SimulatedCluster::healthy(3, 0);
-    let fixture = Fixture::with(SimulatedCluster::healthy(3, 0), |settings| {
-        add_cluster(settings, "green", Kind::Simulated, &green);
-        settings.storage = vec![storage("backups", folder.path())];
-        settings.schedules = vec![schedule("hourly", "backups")];
-        settings.schedules[0].selector = ClusterSelector::all();
-    });
-    let fixture = plans::with_account(fixture.await).await;
-    wait_for_leader(&fixture, "green").await;
-    routine(&fixture).await;
-    for host in 1..=3 {
-        reboot(&fixture, &green, host).await;
-    }
-    let plan = plans::submit(&fixture, &plans::replace("n3")).await;
-    fixture
-        .control
-        .plans
-        .approve(&approver("bob"), &plan.id, &because("checked the steps"))
-        .await
-        .unwrap();
-    plans::complete(&fixture, &plan).await;
-
-    // The simulation has no recovery, so a third cluster reports that it is OpenBao.
-    let secrets = SimulatedCluster::healthy(3, 0);
-    let ada = fixture.ada.clone();
-    let (directory, blue) = fixture.stop().await;
-    let mut fixture = Fixture::again_with(directory, blue, |settings| {
-        add_cluster(settings, "green", Kind::Simulated, &green);
-        add_cluster(settings, "secrets", Kind::Openbao, &secrets);
-    })
-    .await;
-    fixture.ada = ada;
-    restore(&fixture, &secrets).await;
-
-    let pages = report(&fixture, "report-day.pdf", &Filter::default()).await;
-    let of_green = Filter {
-        cluster: Some("green".to_owned()),
-        ..Filter::default()
-    };
-    let of_green = report(&fixture, "report-cluster.pdf", &of_green)
-        .await
-        .join(" ");
-    // The page on which the appendix begins counts too.
-    let last = pages
-        .iter()
-        .rposition(|page| page.contains("Appendix A"))
-        .unwrap();
-    assert!((1..5).contains(&last), "{pages:#?}");
-    assert_has(
-        &pages[0],
-        &[
-            "1 Recoveries 0 Forced actions 0 Emergency access 6 Jobs",
-            "Recover secrets A snapshot replaced all data. Later writes are lost. Source: Snapshot of 2",
-            "at least 1,200 entries",
-            "ada INC-9 dana Succeeded",
-            "No action was forced. Nobody used emergency access.",
-        ],
-    );
-    let text = pages.join(" ");
-    assert_has(
-        &text,
-        &[
-            "Maintenance of host 10.0.0.1 (blue, green) blue: Leadership moved from n1 to",
-            "green: Leadership moved from n1 to",
-            "Rebooted n3. ada password OPS-5 “kernel update” Not required Succeeded",
-            "Replace n3 in blue Removed n3. Added n9 as voter.",
-            "“new hardware” bob",
-            "Scheduled snapshot taken 48 96",
-        ],
-    );
-    let (readable, _) = text.rsplit_once("How to check this report").unwrap();
-    // The name of the log is in each footer.
-    let (_, log) = text.split_once("Audit report of ").unwrap();
-    let readable = readable.replace(log.split(',').next().unwrap(), "");
-    let mut digits = readable.split(|letter: char| !letter.is_ascii_hexdigit());
-    assert_eq!(digits.find(|run| run.len() >= 8), None);
-    assert!(!readable.contains('…'), "{readable}");
-
-    assert_has(
-        &of_green,
-        &[
-            "3 Jobs",
-            "Changes to access None matches the filter",
-            "Maintenance of host 10.0.0.1 (green)",
-        ],
-    );
-    assert!(
-        !of_green.contains("blue") && !of_green.contains("secrets"),
-        "{of_green}"
-    );
-
-    // The Audit page lists these texts.
-    let mut entries = fixture.entries().await.into_iter();
-    let restore = entries
-        .find(|entry| entry.has_action(AuditAction::Recover))
-        .unwrap();
-    assert_has(
-        &restore.text,
-        &[
-            "Replace all data of secrets. Source: Snapshot of",
-            "1,200 entries",
-        ],
-    );
-}
-
-#[tokio::test]
 async fn force_and_emergency_access_are_on_page_one() {
     let fixture = plans::with_account(approvals::fixture(rule(1)).await).await;
     let control = &fixture.control;
@@ -365,4 +257,116 @@ async fn force_and_emergency_access_are_on_page_one() {
             "Not required Succeeded",
         ],
     );
+}
+
+mod full {
+    use super::*;
+
+    #[tokio::test]
+    async fn busy_day_has_at_most_five_pages() {
+        let folder = tempfile::tempdir().unwrap();
+        let green = SimulatedCluster::healthy(3, 0);
+        let fixture = Fixture::with(SimulatedCluster::healthy(3, 0), |settings| {
+            add_cluster(settings, "green", Kind::Simulated, &green);
+            settings.storage = vec![storage("backups", folder.path())];
+            settings.schedules = vec![schedule("hourly", "backups")];
+            settings.schedules[0].selector = ClusterSelector::all();
+        });
+        let fixture = plans::with_account(fixture.await).await;
+        wait_for_leader(&fixture, "green").await;
+        routine(&fixture).await;
+        for host in 1..=3 {
+            reboot(&fixture, &green, host).await;
+        }
+        let plan = plans::submit(&fixture, &plans::replace("n3")).await;
+        fixture
+            .control
+            .plans
+            .approve(&approver("bob"), &plan.id, &because("checked the steps"))
+            .await
+            .unwrap();
+        plans::complete(&fixture, &plan).await;
+
+        // The simulation has no recovery, so a third cluster reports that it is OpenBao.
+        let secrets = SimulatedCluster::healthy(3, 0);
+        let ada = fixture.ada.clone();
+        let (directory, blue) = fixture.stop().await;
+        let mut fixture = Fixture::again_with(directory, blue, |settings| {
+            add_cluster(settings, "green", Kind::Simulated, &green);
+            add_cluster(settings, "secrets", Kind::Openbao, &secrets);
+        })
+        .await;
+        fixture.ada = ada;
+        restore(&fixture, &secrets).await;
+
+        let pages = report(&fixture, "report-day.pdf", &Filter::default()).await;
+        let of_green = Filter {
+            cluster: Some("green".to_owned()),
+            ..Filter::default()
+        };
+        let of_green = report(&fixture, "report-cluster.pdf", &of_green)
+            .await
+            .join(" ");
+        // The page on which the appendix begins counts too.
+        let last = pages
+            .iter()
+            .rposition(|page| page.contains("Appendix A"))
+            .unwrap();
+        assert!((1..5).contains(&last), "{pages:#?}");
+        assert_has(
+            &pages[0],
+            &[
+                "1 Recoveries 0 Forced actions 0 Emergency access 6 Jobs",
+                "Recover secrets A snapshot replaced all data. Later writes are lost. Source: Snapshot of 2",
+                "at least 1,200 entries",
+                "ada INC-9 dana Succeeded",
+                "No action was forced. Nobody used emergency access.",
+            ],
+        );
+        let text = pages.join(" ");
+        assert_has(
+            &text,
+            &[
+                "Maintenance of host 10.0.0.1 (blue, green) blue: Leadership moved from n1 to",
+                "green: Leadership moved from n1 to",
+                "Rebooted n3. ada password OPS-5 “kernel update” Not required Succeeded",
+                "Replace n3 in blue Removed n3. Added n9 as voter.",
+                "“new hardware” bob",
+                "Scheduled snapshot taken 48 96",
+            ],
+        );
+        let (readable, _) = text.rsplit_once("How to check this report").unwrap();
+        // The name of the log is in each footer.
+        let (_, log) = text.split_once("Audit report of ").unwrap();
+        let readable = readable.replace(log.split(',').next().unwrap(), "");
+        let mut digits = readable.split(|letter: char| !letter.is_ascii_hexdigit());
+        assert_eq!(digits.find(|run| run.len() >= 8), None);
+        assert!(!readable.contains('…'), "{readable}");
+
+        assert_has(
+            &of_green,
+            &[
+                "3 Jobs",
+                "Changes to access None matches the filter",
+                "Maintenance of host 10.0.0.1 (green)",
+            ],
+        );
+        assert!(
+            !of_green.contains("blue") && !of_green.contains("secrets"),
+            "{of_green}"
+        );
+
+        // The Audit page lists these texts.
+        let mut entries = fixture.entries().await.into_iter();
+        let restore = entries
+            .find(|entry| entry.has_action(AuditAction::Recover))
+            .unwrap();
+        assert_has(
+            &restore.text,
+            &[
+                "Replace all data of secrets. Source: Snapshot of",
+                "1,200 entries",
+            ],
+        );
+    }
 }
