@@ -31,6 +31,7 @@ pub mod states;
 pub mod table;
 pub mod tags;
 pub mod text_field;
+pub mod text_filter;
 pub mod theme_switch;
 pub mod timestamp;
 pub mod unbroken;

@@ -82,7 +82,7 @@ pub fn palette() -> AnyView {
         }
     };
     view! {
-        <a class="top-search needs-no-script" href=path("/#fleet-filter")><span>{words::FILTER_FLEET}</span></a>
+        <a class="top-search needs-no-script" href=path("/#text-filter")><span>{words::FILTER_FLEET}</span></a>
         <button type="button" class="top-search needs-script" aria-haspopup="dialog" on:click=move |_| palette.open("")>
             <span>{words::TITLE}</span> " " <kbd>{words::KEY}</kbd>
         </button>

@@ -1,7 +1,7 @@
 //! The start page: all clusters, with their issues and fault tolerance.
 
-use leptos::{ev, html, prelude::*};
-use leptos_router::hooks::{use_navigate, use_query_map};
+use leptos::prelude::*;
+use leptos_router::hooks::use_query_map;
 use quorate_domain::view::needs_attention;
 
 use crate::{
@@ -12,6 +12,7 @@ use crate::{
         page_head::PageHead,
         states::LoadingState,
         tags::Tone,
+        text_filter::text_filter,
     },
     live::{PageState, use_live},
     pages::cluster::history::History,
@@ -151,7 +152,7 @@ fn Clusters() -> impl IntoView {
     view! {
         {reactive_view(move || state.with(figures))}
         <div class="fleet-bar">
-            <TextFilter query/>
+            {text_filter("/", words::FILTER, memo(move || query.get().without_text().pairs()))}
             <FilterChips query/>
             <SortButton order/>
         </div>
@@ -159,55 +160,6 @@ fn Clusters() -> impl IntoView {
             <div class="fleet-main">{table(shown, query)}</div>
             <History/>
         </div>
-    }
-}
-
-/// A plain GET form; with scripts, the URL follows every keystroke.
-#[component]
-fn TextFilter(query: Memo<FleetQuery>) -> impl IntoView {
-    let input = NodeRef::<html::Input>::new();
-    let navigate = use_navigate();
-    let home = path("/");
-    let follow = move |event: ev::Event| {
-        let text = event_target_value(&event);
-        let to = query.get_untracked().with_text(&text).address(&home);
-        let options = leptos_router::NavigateOptions {
-            // The address already has the base path.
-            resolve: false,
-            replace: true,
-            scroll: false,
-            ..Default::default()
-        };
-        navigate(&to, options);
-    };
-    let hidden = move || {
-        query
-            .get()
-            .without_text()
-            .pairs()
-            .into_iter()
-            .map(|(name, value)| {
-                view! { <input type="hidden" name=name value=value/> }
-            })
-            .collect_view()
-    };
-    view! {
-        <form class="fleet-filter" method="get" action=path("/") role="search" on:submit=move |event| event.prevent_default()>
-            <input
-                node_ref=input
-                id="fleet-filter"
-                class="input"
-                type="search"
-                name="q"
-                autocomplete="off"
-                placeholder=words::FILTER
-                aria-label=words::FILTER
-                value=query.get_untracked().text
-                on:input=follow
-            />
-            {hidden}
-            <button class="button needs-no-script" type="submit">{words::FILTER_SUBMIT}</button>
-        </form>
     }
 }
 

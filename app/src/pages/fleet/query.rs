@@ -77,14 +77,9 @@ impl FleetQuery {
     }
 
     #[must_use]
-    pub fn with_text(mut self, text: &str) -> Self {
-        self.text = text.to_owned();
+    pub fn without_text(mut self) -> Self {
+        self.text.clear();
         self
-    }
-
-    #[must_use]
-    pub fn without_text(self) -> Self {
-        self.with_text("")
     }
 
     #[must_use]

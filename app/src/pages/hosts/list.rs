@@ -1,10 +1,6 @@
 //! One row for each machine: its members, and whether it may stop now.
 
-use leptos::{ev, prelude::*};
-use leptos_router::{
-    NavigateOptions,
-    hooks::{use_navigate, use_query_map},
-};
+use leptos::prelude::*;
 use quorate_model::{HostAnswer, HostRow};
 
 use super::{
@@ -12,10 +8,11 @@ use super::{
     maintenance_button, member_badge, menu, outage_banner,
 };
 use crate::{
-    base::{path, with_query},
+    base::path,
     components::{
         page_head::PageHead,
         states::{EmptyState, ErrorState, LoadingState},
+        text_filter::text_filter,
     },
     live::{parsed, use_live},
     pages::fleet::{no_cluster, table::in_order_of},
@@ -63,46 +60,9 @@ pub fn HostsPage() -> impl IntoView {
             sentence=Signal::derive(move || sentence.get().0)
             rest=Signal::derive(move || sentence.get().1)
         >
-            {filter_field()}
+            {text_filter("/hosts", words::FILTER, memo(Vec::new))}
         </PageHead>
         {content}
-    }
-    .into_any()
-}
-
-/// A plain GET form; with scripts, the URL follows every keystroke.
-fn filter_field() -> AnyView {
-    let query = use_query_map();
-    let text = memo(move || query.with(|query| query.get("q")).unwrap_or_default());
-    let navigate = use_navigate();
-    let page = path("/hosts");
-    let follow = move |event: ev::Event| {
-        let text = event_target_value(&event);
-        let pair = (!text.is_empty()).then_some(("q", text));
-        // The address already has the base path.
-        let options = NavigateOptions {
-            resolve: false,
-            replace: true,
-            scroll: false,
-            ..Default::default()
-        };
-        navigate(&with_query(&page, pair.as_slice()), options);
-    };
-    view! {
-        <form class="fleet-filter" method="get" action=path("/hosts") role="search" on:submit=move |event| event.prevent_default()>
-            <input
-                class="input"
-                type="search"
-                name="q"
-                autocomplete="off"
-                placeholder=words::FILTER
-                aria-label=words::FILTER
-                value=text.get_untracked()
-                prop:value=move || text.get()
-                on:input=follow
-            />
-            <button class="button needs-no-script" type="submit">{common::fleet::FILTER_SUBMIT}</button>
-        </form>
     }
     .into_any()
 }
