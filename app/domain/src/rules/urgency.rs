@@ -246,7 +246,10 @@ fn is_replaced(view: &ClusterView, running: Option<&Action>, issue: &Issue) -> b
             | IssueCode::PolicyActs
             | IssueCode::PolicyWaits
     );
-    issue.severity != Severity::Critical && (is_leaving || is_followed || is_shown_elsewhere)
+    // A sealed member still needs its step.
+    let is_planned_stop = issue.muted && issue.code == IssueCode::MemberUnreachable;
+    issue.severity != Severity::Critical
+        && (is_leaving || is_followed || is_shown_elsewhere || is_planned_stop)
 }
 
 #[cfg(test)]
@@ -297,6 +300,18 @@ mod tests {
             address: "https://n3.example:8200".to_owned(),
             member: Some("n3".into()),
         }));
+    }
+
+    #[test]
+    fn maintenance_replaces_only_the_silence_of_its_member() {
+        let cluster = TestCluster::voters(5).poll().in_maintenance("n3");
+        let view = cluster.silent("n3").silent("n4").poll().later(6_000).view();
+        let issues = notices(&view, None, true).issues;
+        let members: Vec<_> = issues
+            .into_iter()
+            .filter_map(|issue| issue.member)
+            .collect();
+        assert_eq!(members, ["n4".into()]);
     }
 
     #[test]

@@ -130,7 +130,7 @@ fn maintenance_is_one_neutral_banner() {
     (view.issues[0].muted, view.issues[0].severity) = (true, Severity::Info);
     let (page, _) = pages(&view, "tone-warn");
     assert_eq!(banners(&page), 0, "{page}");
-    assert_contains(&page, &["issue tone-plain"]);
+    assert!(!page.contains("issue tone-"), "{page}");
 
     let maintenance = |stage: &str, title: &str| {
         json!({
