@@ -117,6 +117,8 @@ for (const [naming, stem] of Object.entries(NAMINGS)) {
       await expect(cluster.summary).toContainText("No quorum", LONG);
       await expect(cluster.row(failing.member(1))).toContainText("Running, no leader", LONG);
       await check("no-quorum", { fleet: "/", hosts: "/hosts", issues: "/issues", changes: "/changes" });
+      await open("/issues");
+      await expect(page.locator("main")).not.toContainText("plan confirm");
     });
 
     await test.step("the records of the day", async () => {

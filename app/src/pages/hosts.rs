@@ -22,7 +22,7 @@ use crate::{
     live::{PageState, use_live},
     pages::fleet::table::drawn,
     reactive::{memo, reactive_view},
-    words::hosts as words,
+    words::{cluster::WHAT_TO_DO, hosts as words},
 };
 
 mod jobs;
@@ -193,7 +193,10 @@ fn likely_job(row: &HostRow) -> AnyView {
     let (href, text) = match plans.as_slice() {
         [only] if row.summary.members.len() == 1 => (plan_path(only), words::REVIEW_PLAN),
         [_, ..] => (replace_path(&row.summary.name), words::REVIEW_PLANS),
-        [] if !is_replacement_advised(row) => (path("/issues"), crate::words::ISSUES),
+        [] if !is_replacement_advised(row) => match row.summary.members.as_slice() {
+            [only] => (cluster_path(only.cluster.as_str()), WHAT_TO_DO),
+            _ => (path("/issues"), WHAT_TO_DO),
+        },
         [] if row.is_pod => (replace_path(&row.summary.name), words::REPLACE_POD),
         [] => (replace_path(&row.summary.name), words::REPLACE_HOST),
     };

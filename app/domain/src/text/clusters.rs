@@ -109,30 +109,31 @@ pub fn open_work(view: &ClusterView) -> Option<String> {
     (!names.is_empty()).then(|| format!("In maintenance: {}.", listed(&names)))
 }
 
-/// "1 of 3 voters is replicating; 2 are needed."
+/// "1 of 3 voters is running; 2 are needed."
 #[must_use]
 pub fn sentence_no_quorum(quorum: &Quorum) -> String {
     let verb = if quorum.majority == 1 { "is" } else { "are" };
-    // Without a leader, the survivors do not replicate, but they count towards the next majority.
-    let state = if quorum.participating == 0 && quorum.answering < quorum.majority {
-        counted(quorum.answering, quorum, "running")
-    } else {
-        replicating(quorum)
-    };
-    format!("{state}; {} {verb} needed.", quorum.majority)
+    format!("{}; {} {verb} needed.", survivors(quorum), quorum.majority)
 }
 
 /// "no quorum: 1 of 3 voters is running, 2 needed"
 #[must_use]
 pub fn lost_quorum(quorum: &Quorum) -> String {
+    format!(
+        "no quorum: {}, {} needed",
+        survivors(quorum),
+        quorum.majority
+    )
+}
+
+fn survivors(quorum: &Quorum) -> String {
     // Survivors count as replicating for as long as an election of their backend may take, and then
     // no longer. The number of those that run does not depend on that.
-    let state = if quorum.answering < quorum.majority {
+    if quorum.answering < quorum.majority {
         counted(quorum.answering, quorum, "running")
     } else {
         replicating(quorum)
-    };
-    format!("no quorum: {state}, {} needed", quorum.majority)
+    }
 }
 
 fn replicating(quorum: &Quorum) -> String {
@@ -336,16 +337,8 @@ mod tests {
                 "Tolerates no failures. 2 of 2 voters are replicating.",
             ),
             (1, 1, "Tolerates no failures. 1 of 1 voter is replicating."),
-            (
-                3,
-                1,
-                "No quorum. 1 of 3 voters is replicating; 2 are needed.",
-            ),
-            (
-                5,
-                2,
-                "No quorum. 2 of 5 voters are replicating; 3 are needed.",
-            ),
+            (3, 1, "No quorum. 1 of 3 voters is running; 2 are needed."),
+            (5, 2, "No quorum. 2 of 5 voters are running; 3 are needed."),
             (3, 0, "None of 3 voters responds."),
             (1, 0, "The only voter does not respond."),
         ];

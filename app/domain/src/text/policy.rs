@@ -223,12 +223,12 @@ pub fn policy_started(title: &str, reason: &str) -> String {
 pub(crate) fn policy_waits(
     status: &PolicyStatus,
     cluster: &ClusterName,
-    is_proposal: bool,
+    can_start: bool,
 ) -> Statement {
     let start = status
         .plan
         .as_ref()
-        .filter(|_| is_proposal)
+        .filter(|_| can_start)
         .map(|id| NextStep::command("Review the plan, and start it.", start_command(id)));
     let resume = status.can_resume.then(|| resume_policy(cluster));
     Statement::new(&status.sentence, start.into_iter().chain(resume).collect())

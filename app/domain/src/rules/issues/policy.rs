@@ -44,7 +44,8 @@ pub(super) fn policy_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) 
         own.filter(|own| matches!(own.state, PolicyState::Blocked | PolicyState::Proposed))
     {
         let is_proposal = work.plan.as_ref().map(|plan| &plan.id) != own.plan.as_ref();
-        let statement = text::policy_waits(own, &status.registration.name, is_proposal);
+        let can_start = is_proposal && status.quorum.holds();
+        let statement = text::policy_waits(own, &status.registration.name, can_start);
         warn(IssueCode::PolicyWaits, statement);
     }
     let conflicts = conflicts(policy, status);
