@@ -10,6 +10,9 @@ const SCREENS = [
   { width: 1440, height: 900, themeForAxe: "light" },
 ];
 
+/** A tablet, upright and sideways. Only overflow is checked there. */
+const OTHER_WIDTHS = [768, 1024];
+
 /**
  * Saves `<name>-<width>-<theme>.png` in the test's output folder. A fault fails the test, but does not stop it, so that
  * one run has all screenshots.
@@ -31,6 +34,10 @@ export async function screenFaults(page: Page, name: string): Promise<string[]> 
       if (colorScheme === themeForAxe) found.push(...(await violations(page)));
     }
     faults.push(...found.map((fault) => `${width} px: ${fault}`));
+  }
+  for (const width of OTHER_WIDTHS) {
+    await showWholePage(page, { width, height: 800 });
+    faults.push(...(await page.evaluate(overflowFaults)).map((fault) => `${width} px: ${fault}`));
   }
   await page.setViewportSize(before);
   return faults;

@@ -91,7 +91,8 @@ pub fn Head(cluster: LiveCluster) -> impl IntoView {
                 <p class="head-facts">
                     {move || facts.get()}
                     " · " {READINESS} ": " {reactive_view(move || readiness_link(&name.get()))}
-                    {move || clock.get().map(|clock| format!(" · {clock}")).unwrap_or_default()}
+                    {move || if clock.with(Option::is_some) { " · " } else { "" }}
+                    <span class="head-clock">{move || clock.get().unwrap_or_default()}</span>
                 </p>
             </div>
             <div class="head-actions">
