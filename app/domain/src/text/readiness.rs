@@ -129,6 +129,13 @@ pub fn not_inspected(members: &[&str]) -> String {
     format!("Quorate has no inspection of {}.", listed(members))
 }
 
+pub fn inspection_is_old(members: &[&str], days: u64) -> String {
+    format!(
+        "The inspection of {} is more than {days} days old.",
+        listed(members)
+    )
+}
+
 pub fn not_enabled(installations: &[&Installation]) -> String {
     let hosts: Vec<&str> = installations.iter().map(|own| own.host.as_str()).collect();
     format!("The service does not start at boot on {}.", listed(&hosts))

@@ -1,8 +1,8 @@
 //! Restarting and replacing members, and what the scripts of a plan need to know about their machines.
 
 use quorate_model::{
-    Check, ClusterView, Deployment, Goal, Installation, Level, MemberView, Plan, ReasonCode, Task,
-    Verb, is_at_host,
+    Check, ClusterView, DAY_MS, Deployment, Goal, Installation, Level, MemberView, Plan,
+    ReasonCode, Task, Verb, is_at_host,
 };
 
 use super::{Gap, Judged, ReadinessFacts, missing, unknown};
@@ -13,6 +13,9 @@ use crate::{
     },
     text::{self, readiness as words},
 };
+
+/// Quorate does not see what changes on a machine after its inspection.
+const INSPECTION_HOLDS_DAYS: u64 = 90;
 
 const REPLACING: [Verb; 3] = [Verb::Remove, Verb::AddLearner, Verb::Promote];
 
@@ -156,8 +159,8 @@ impl<'a> ReadinessFacts<'a> {
         gap
     }
 
-    /// Requires that the scripts of `plan` are complete, and rest on an inspection where one is possible. Returns
-    /// the installations of the members.
+    /// Requires that the scripts of `plan` are complete, and rest on a recent inspection where one is possible.
+    /// Returns the installations of the members.
     pub(super) fn require_machines(&self, plan: &Plan) -> Judged<Vec<&'a Installation>> {
         let (view, registration) = (self.view(), self.registration());
         let hosts = &registration.hosts;
@@ -181,7 +184,9 @@ impl<'a> ReadinessFacts<'a> {
                 None => Ok(Vec::new()),
             };
         }
+        let valid_from = self.situation.now.minus_ms(INSPECTION_HOLDS_DAYS * DAY_MS);
         let mut found = Vec::new();
+        let mut expired = Vec::new();
         let mut uninspected = Vec::new();
         for member in &view.members {
             // An inspection from before the member has joined shows nothing about it.
@@ -194,17 +199,16 @@ impl<'a> ReadinessFacts<'a> {
                     }
             };
             match hosts.installations.iter().find(is_own) {
-                Some(own) => found.push(own),
+                Some(own) if own.saved_at >= Some(valid_from) => found.push(own),
+                Some(_) => expired.push(member.label()),
                 None => uninspected.push(member.label()),
             }
         }
-        if uninspected.is_empty() {
-            Ok(found)
-        } else {
-            Err(unknown(
-                words::not_inspected(&uninspected),
-                Some(words::inspect(view)),
-            ))
-        }
+        let why = match (uninspected.is_empty(), expired.is_empty()) {
+            (true, true) => return Ok(found),
+            (true, false) => words::inspection_is_old(&expired, INSPECTION_HOLDS_DAYS),
+            (false, _) => words::not_inspected(&uninspected),
+        };
+        Err(unknown(why, Some(words::inspect(view))))
     }
 }

@@ -296,6 +296,23 @@ fn machines_need_an_inspection_that_shows_their_start() {
 }
 
 #[test]
+fn inspection_counts_for_90_days() {
+    let set_age = |site: &mut Prepared, age_ms: u64| {
+        site.state.registration.hosts.installations[1].saved_at = Some(site.now.minus_ms(age_ms));
+    };
+    assert_gap(&[], Ready, "", |site| {
+        set_age(site, 90 * DAY_MS);
+        let line = site.line(Restart);
+        assert!(line.text.contains("(inspected 90"), "{line:?}");
+    });
+    for expected in ["of n2 is more than 90 days old", "ctl inspect vault-eu"] {
+        assert_gap(&[Restart, Replace, Restore], Unknown, expected, |site| {
+            set_age(site, 90 * DAY_MS + 1);
+        });
+    }
+}
+
+#[test]
 fn missing_permission_extends_the_policy() {
     let step = "bao policy write";
     assert_gap(&[Restore], Missing, step, |site| {
