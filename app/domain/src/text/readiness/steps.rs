@@ -392,7 +392,7 @@ pub fn test_key(registration: &Registration) -> NextStep {
     let name = &registration.name;
     if Platform::current().is_pod() {
         return NextStep::manual(format!(
-            "Add {name} to the Helm value `restoreTests`, with the option --identity. {POD_RESTORE_TEST}"
+            "Put the key into a Secret, as `key`. Add {name} to the Helm value `restoreTests.tests`, with `secrets: [{PLACEHOLDER}SECRET]` and `options: [--identity, /run/secrets/{PLACEHOLDER}SECRET/key]`, and run `helm upgrade`. {POD_RESTORE_TEST}"
         ));
     }
     let test = format!(
@@ -471,7 +471,7 @@ pub fn add_receiver(registration: &Registration, has_others: bool) -> NextStep {
     if Platform::current().is_pod() {
         return NextStep::command(
             format!(
-                "Put the URL of your chat's webhook into a Secret, and list that in the Helm value `secrets`. {POD_ADD_BLOCK} Then run `{test}`."
+                "Put the URL of your chat's webhook into a Secret, as `url`, and list the Secret in the Helm value `secrets`. {POD_ADD_BLOCK} When the pod has been replaced, run `{test}`."
             ),
             format!("{block}\nurl_file = \"/run/secrets/{PLACEHOLDER}SECRET/url\""),
         );
