@@ -50,7 +50,7 @@ async fn c3_names_shown_are_accepted_everywhere() {
     let page = console.running.get(&format!("/clusters/real?member={one}"));
     let page = page.header("cookie", &session).send().await.unwrap();
     let page = page.text().await.unwrap();
-    assert!(page.contains("inspector-title"), "the member is not shown");
+    assert!(page.contains("member-title"), "the member is not shown");
     assert!(
         console.view().await["members"]
             .to_string()
