@@ -95,6 +95,15 @@ impl Tally {
             > 1
     }
 
+    /// Whether a user of the server's machine has the name of an account or a token.
+    pub fn is_namesake_on_server(&self, name: &Name) -> bool {
+        let mut later = self.counts.range(name.clone()..).skip(1);
+        name.identifier.is_empty()
+            && later
+                .next()
+                .is_some_and(|(other, _)| other.text == name.text)
+    }
+
     /// The `limit` most frequent names with their counts, and the sum of all other counts.
     pub fn ranked(&self, limit: usize) -> (Vec<(&Name, u64)>, u64) {
         let counts = self.counts.iter().map(|(name, count)| (name, *count));

@@ -16,7 +16,7 @@ pub struct RecordedState {
     tolerates: Option<i64>,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct RecordedMember {
     name: String,
     role: String,
@@ -128,21 +128,36 @@ impl ClusterEffect {
         before: &RecordedState,
         after: &RecordedState,
     ) -> Vec<String> {
-        let mut all = Vec::new();
-        if !self.left.is_empty() {
-            let names = self.left.iter().filter_map(|id| before.name_of(id));
-            all.push(words.members_left(&words.list(names)));
-        }
+        let mut left: Vec<&RecordedMember> = self
+            .left
+            .iter()
+            .filter_map(|id| before.members.get(id))
+            .collect();
+        // A restore gives the members of etcd new IDs, which readers do not see.
+        let mut recreated = Vec::new();
         // By whether they are new, and by their role.
         let mut changed: BTreeMap<(bool, &str), Vec<&str>> = BTreeMap::new();
         for (id, member) in &after.members {
             let old = before.members.get(id).filter(|_| !self.left.contains(id));
-            if old.is_none_or(|old| old.role != member.role) {
+            if old.is_none()
+                && let Some(at) = left.iter().position(|former| *former == member)
+            {
+                left.remove(at);
+                recreated.push(member.name.as_str());
+            } else if old.is_none_or(|old| old.role != member.role) {
                 changed
                     .entry((old.is_none(), member.role.as_str()))
                     .or_default()
                     .push(&member.name);
             }
+        }
+        let mut all = Vec::new();
+        if !left.is_empty() {
+            let names = left.iter().map(|member| member.name.as_str());
+            all.push(words.members_left(&words.list(names)));
+        }
+        if !recreated.is_empty() {
+            all.push(words.members_recreated(&words.list(recreated)));
         }
         for ((is_new, role), names) in changed {
             let (names, role) = (words.list(names), words.role(role));

@@ -73,6 +73,11 @@ fn ranked(words: Words, tally: &Tally, limit: usize) -> Vec<Bar> {
     let bar = |(name, count): (&Name, u64)| {
         if name.text.is_empty() {
             Bar::new(words.not_signed_in().to_owned(), MUTED, count)
+        } else if tally.is_namesake_on_server(name) {
+            Bar {
+                identifier: Some(words.on_server().to_owned()),
+                ..Bar::new(name.text.clone(), INK, count)
+            }
         } else {
             Bar {
                 identifier: tally.is_shared(name).then(|| name.short_identifier()),

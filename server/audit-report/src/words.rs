@@ -82,6 +82,7 @@ labels! {
         "不涉及集群的条目（如登录）不符合按集群筛选的条件。";
 
     summary: "Entries in figures", "条目统计";
+    on_server: "on the server", "在服务器上";
     by_person: "Entries by user or token", "按用户或令牌统计的条目";
     by_place: "Entries by their place in this report", "按在本报告中的位置统计的条目";
     other_tables: "Other tables", "其他表格";
@@ -338,6 +339,7 @@ sentences! {
     overridden(checks: &str): "Forced, although the checks refused it: {checks}.", "检查未通过，仍强制执行：{checks}。";
     members_left(names: &str): "Removed {names}.", "移除 {names}。";
     members_joined(names: &str, role: &str): "Added {names} as {role}.", "添加 {names}，角色为{role}。";
+    members_recreated(names: &str): "Recreated {names} with the same name and role.", "重建 {names}，名称和角色不变。";
     members_became(names: &str, role: &str): "Changed {names} to {role}.", "{names} 变为{role}。";
     voters(now: usize, before: usize): "Voters: {now} (before: {before}).", "投票成员：{now} 个（之前：{before} 个）。";
     now_and_before(now: &str, before: &str): "{now} (before: {before}).", "{now}（之前：{before}）。";

@@ -73,6 +73,41 @@ fn survivor_recovery_is_described_in_words() {
 }
 
 #[test]
+fn members_with_new_ids_are_not_called_removed() {
+    let job = recovery("a", "rebuild", None, true);
+    let state = |prefix: &str, names: [&str; 3]| {
+        let members = names
+            .map(|name| json!({"id": format!("{prefix}-{name}"), "name": name, "role": "voter"}));
+        json!({"members": members})
+    };
+    let log = [
+        with(
+            of_job("plan_requested", &job),
+            "seen",
+            state("old", ["h1", "h2", "h3"]),
+        ),
+        with(
+            of_job("plan_ended", &job),
+            "seen",
+            state("new", ["h1", "h3", "h4"]),
+        ),
+    ];
+    assert_shows(
+        &collected(&log, |_| true),
+        &["Removed h2. Recreated h1, h3 with the same name and role. Added h4 as voter."],
+    );
+}
+
+#[test]
+fn user_of_server_differs_from_account() {
+    let log = [("local", "password"), ("machine", "command_line")].map(|(issuer, means)| {
+        let actor = json!({"issuer": issuer, "subject": "1", "name": "ada", "means": means});
+        json!({"action": "audit_exported", "outcome": "succeeded", "actor": actor})
+    });
+    assert_shows(&collected(&log, |_| true), &["ada on the server 1 ada 1"]);
+}
+
+#[test]
 fn stopped_recovery_states_whether_data_is_affected() {
     for (has_begun, expected) in [
         (false, "It ended before the step"),

@@ -42,24 +42,16 @@ impl Plans {
             (None, None) if plan.recovery.is_some() => "send_snapshot",
             (None, None) => "manual",
         };
-        let (outcome, result) = match report.result {
-            TaskResult::Succeeded => (Outcome::Succeeded, "has succeeded"),
-            TaskResult::Failed => (Outcome::Failed, "has failed"),
-            TaskResult::Unknown => (Outcome::Unknown, "has an unknown result"),
-            TaskResult::Gone => (
-                Outcome::Unknown,
-                "did not run, because the host is declared gone",
-            ),
+        let outcome = match report.result {
+            TaskResult::Succeeded => Outcome::Succeeded,
+            TaskResult::Failed => Outcome::Failed,
+            TaskResult::Unknown | TaskResult::Gone => Outcome::Unknown,
         };
         let host = step
             .machine_task
             .as_ref()
             .map(|task| task.member.host.as_str());
-        let what = format!(
-            "the client reports that the task {task} of step {} on {} {result}.",
-            report.step,
-            host.unwrap_or("its own machine")
-        );
+        let what = report_text(report, &step.text, host);
         let mut entry = draft(Some(operator), AuditAction::PlanTaskReported, &plan, &what);
         entry.outcome = Some(outcome);
         entry.member.clone_from(&step.member_id);
@@ -135,5 +127,50 @@ impl Plans {
             "carries out"
         };
         Ok(format!("a client {verb} step {number}{place}."))
+    }
+}
+
+/// Auditors read it, so it has the title of the step instead of the name of the task.
+fn report_text(report: TaskReport, title: &str, host: Option<&str>) -> String {
+    let part = match report.part {
+        Some(TaskPart::Before) => "the user's command before ",
+        Some(TaskPart::Start) => "the start of the member in ",
+        Some(TaskPart::Unseal) => "the unsealing in ",
+        None => "",
+    };
+    let place = host.filter(|host| !title.split(' ').any(|word| word == *host));
+    let place = place.map(|host| format!(" on {host}")).unwrap_or_default();
+    let result = match report.result {
+        TaskResult::Succeeded => "succeeded",
+        TaskResult::Failed => "failed",
+        TaskResult::Unknown => "has an unknown result",
+        TaskResult::Gone => "did not run, because the user declared the host permanently lost",
+    };
+    format!(
+        "the client reports that {part}step {} ({title}){place} {result}.",
+        report.step
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn report_names_step_and_host_in_words() {
+        let mut report = TaskReport {
+            step: 7,
+            part: None,
+            result: TaskResult::Gone,
+        };
+        assert_eq!(
+            report_text(report, "Stop n2 on h2", Some("h2")),
+            "the client reports that step 7 (Stop n2 on h2) did not run, because the user declared the host permanently lost."
+        );
+        (report.part, report.result) = (Some(TaskPart::Unseal), TaskResult::Failed);
+        assert_eq!(
+            report_text(report, "Restart n2", Some("h2")),
+            "the client reports that the unsealing in step 7 (Restart n2) on h2 failed."
+        );
     }
 }
