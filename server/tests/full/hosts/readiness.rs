@@ -49,6 +49,16 @@ pub fn step_command(line: &Value) -> &str {
     line["next_steps"][0]["command"].as_str().unwrap()
 }
 
+/// The first literal in the text of the step that begins with `start`.
+#[track_caller]
+pub fn step_literal<'a>(line: &'a Value, start: &str) -> &'a str {
+    let text = line["next_steps"][0]["text"].as_str().unwrap();
+    let mut literals = text.split('`').skip(1).step_by(2);
+    literals
+        .find(|literal| literal.starts_with(start))
+        .expect(text)
+}
+
 impl<const CLUSTERS: usize> Site<'_, CLUSTERS> {
     /// These lines lack only the inspection that their step makes.
     #[track_caller]

@@ -2,10 +2,13 @@
 
 use std::time::Instant;
 
+use quorate_test_console::object_storage::new_identity;
+use serde_json::Value;
+
 use super::pods::{PODS, advice_after};
 use crate::hosts::{
     lab::{FIRST_HOSTS, Lab, OUTAGE},
-    readiness::{await_printed_line, step_command},
+    readiness::{await_printed_line, step_command, step_literal},
 };
 
 const GUIDE: &str = concat!(
@@ -24,6 +27,20 @@ ctl() (
   [ ! -e https ] || export QUORATE_URL=https://127.0.0.1:7878/ QUORATE_CA_FILE=tls.crt
   QUORATE_TOKEN=$(cat token) quorate ctl "$@"
 )"#;
+/// A webhook that pods can reach.
+const CHAT: &str = r#"import ssl
+from http.server import *
+class Chat(BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(204)
+        self.end_headers()
+tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+tls.load_cert_chain("chat.crt", "chat.key")
+server = HTTPServer(("10.77.0.10", 9443), Chat)
+server.socket = tls.wrap_socket(server.socket, server_side=True)
+print("listening", flush=True)
+server.serve_forever()"#;
 
 fn commands(guide: &str, title: &str) -> String {
     let section = guide
@@ -72,17 +89,23 @@ fn install(lab: &Lab) {
     await_green(lab);
 }
 
+#[track_caller]
+fn await_line(lab: &Lab, code: &str, state: &str, cause: &str) -> Value {
+    await_printed_line(lab, "ctl readiness openbao", code, state, cause)
+}
+
+fn allow_restores(lab: &Lab) {
+    let line = await_line(lab, "restore", "missing", "not allowed to restore");
+    lab.run("ops", step_command(&line)).success();
+}
+
 /// After the guide, a restore lacks only a permission and a snapshot.
 fn follow_readiness(lab: &Lab) {
-    let line = |code: &str, state: &str, cause: &str| {
-        await_printed_line(lab, "ctl readiness openbao", code, state, cause)
-    };
-    lab.run("ops", step_command(&line("restore", "missing", "`update`")))
-        .success();
-    let snapshot = line("snapshot", "missing", "no snapshot");
+    allow_restores(lab);
+    let snapshot = await_line(lab, "snapshot", "missing", "no snapshot");
     let block = step_command(&snapshot).replace('\n', "\n  ");
     let upgrade = format!(
-        "cat packaging/kubernetes/openbao-values.yaml - <<'END' | {UPGRADE} --values -\n  {block}\nEND"
+        "cat packaging/kubernetes/openbao-values.yaml - <<'END' | tee values.yaml | {UPGRADE} --values -\n  {block}\nEND"
     );
     lab.run("ops", &upgrade).success();
     lab.until("ctl schedules | grep every-6h");
@@ -92,8 +115,62 @@ fn follow_readiness(lab: &Lab) {
         .find_map(|part| part.strip_prefix("quorate "));
     lab.run("ops", first.expect(text)).success();
     for code in ["restart", "replace", "snapshot", "restore"] {
-        line(code, "ready", "");
+        await_line(lab, code, "ready", "");
     }
+}
+
+fn follow_receiver_step(lab: &Lab) {
+    lab.run("ops", "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=chat -keyout chat.key -out chat.crt -addext subjectAltName=IP:10.77.0.10 -addext basicConstraints=critical,CA:FALSE").success();
+    let mut chat = lab.spawn("ops", &format!("python3 -c '{CHAT}'"));
+    chat.wait_for("listening");
+    let line = await_line(lab, "notify", "missing", "No receiver");
+    lab.kubectl(&format!(
+        "create secret generic chat --from-literal={}=https://10.77.0.10:9443/ --from-file=ca=chat.crt",
+        step_literal(&line, "url")
+    ));
+    let block = step_command(&line)
+        .replace("REPLACE_WITH_SECRET", "chat")
+        .replace('\n', "\n  ");
+    // Unlike a public chat, this one has a self-signed certificate.
+    let upgrade = format!(
+        "cat values.yaml - <<'END' | {UPGRADE} --values - --set 'secrets={{quorate-openbao,chat}}' --wait\n  {block}\n  ca_file = \"/run/secrets/chat/ca\"\nEND"
+    );
+    lab.run("ops", &upgrade).success();
+    await_green(lab);
+    lab.run("ops", step_literal(&line, "kubectl ")).success();
+    await_line(lab, "notify", "ready", "chat accepted");
+}
+
+/// Continues the section on restore tests, with an encrypted snapshot.
+fn follow_key_step(lab: &Lab) {
+    allow_restores(lab);
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("identity");
+    let recipient = new_identity(&file);
+    lab.upload(&file, "identity");
+    // The annotation replaces the pod, which is faster than a reload.
+    let encrypt = format!(
+        r#"sed 's/^  cron = .*/&\n  encrypt_to = ["{recipient}"]/' values.yaml | {UPGRADE} --values - --set podAnnotations.snapshots=encrypted --wait"#
+    );
+    lab.run("ops", &encrypt).success();
+    await_green(lab);
+    lab.run("ops", "ctl schedule run daily --reason drill --wait")
+        .success();
+
+    let line = await_line(lab, "restore", "unknown", "encrypted");
+    let [key, secrets, options, create_job] = ["key", "secrets:", "options:", "kubectl "]
+        .map(|start| step_literal(&line, start).replace("REPLACE_WITH_SECRET", "identity"));
+    lab.kubectl(&format!(
+        "create secret generic identity --from-file={key}=identity"
+    ));
+    let upgrade = format!(
+        "cat restore-tests.yaml - <<'END' | {UPGRADE} --values -\n      {secrets}\n      {options}\nEND"
+    );
+    lab.run("ops", &upgrade).success();
+    let job = format!("{create_job} cronjob/quorate-restore-test-openbao key-test -n openbao");
+    lab.run("ops", &job).success();
+    lab.kubectl("wait job/key-test --for condition=Complete --timeout 3m || ! kubectl -n openbao logs job/key-test");
+    await_line(lab, "restore", "ready", "A restore test passed");
 }
 
 fn enable_webhook(lab: &Lab) {
@@ -179,6 +256,7 @@ fn sections_work_in_their_order() {
             .success()
             .contains("loads")
     );
+    follow_key_step(&lab);
 
     // The same image stands in for the next version.
     for node in FIRST_HOSTS {
@@ -197,6 +275,7 @@ fn both_instances_follow_the_configuration() {
     let lab = Lab::start(&["pods-shamir"]);
     install(&lab);
     follow_readiness(&lab);
+    follow_receiver_step(&lab);
     lab.run("ops", "helm -n openbao uninstall quorate && kubectl -n openbao delete pvc data-quorate-0 &&
         cp packaging/kubernetes/openbao-values.yaml values.yaml && /opt/lab/setup.sh start_postgresql").success();
     run_section(&lab, GUIDE, "Two instances");

@@ -3,6 +3,7 @@
 use super::guides::run_section;
 use crate::hosts::{
     lab::{FIRST_HOSTS, Lab},
+    readiness::{await_line, step_literal},
     site::Site,
 };
 
@@ -55,6 +56,17 @@ fn damaged_member_is_replaced_on_its_machine() {
     assert!(processes().iter().zip(&before).all(|(new, old)| new != old));
     site.assert_lasts(&FIRST_HOSTS);
     assert_kubernetes_works(&lab, "early");
+
+    // With two control planes, the step of readiness adds the third.
+    site.stop_writers();
+    site.paste("h3", "sudo kubeadm reset --force");
+    lab.until("kubectl delete node h3 --ignore-not-found");
+    let line = await_line(&site, "etcd", "member-loss", "missing", "2 of 2 voters");
+    // The lab adds the address and the credentials.
+    let join = step_literal(&line, "kubeadm join")
+        .replace("kubeadm join", "sudo /opt/lab/setup.sh join_kubernetes");
+    site.paste("h3", &join);
+    await_line(&site, "etcd", "member-loss", "ready", "");
 }
 
 #[test]

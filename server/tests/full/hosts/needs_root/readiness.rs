@@ -107,8 +107,8 @@ fn complete_permissions(site: &Site<'_>) {
         r#"export VAULT_ADDR=$(lab-client address bao)
         bao policy read quorate | sed '/remove-peer/d; s/"read", "update"/"read"/' | bao policy write quorate -"#,
     );
-    let replace = await_line(site, "bao", "replace", "missing", "remove-peer");
-    let restore = await_line(site, "bao", "restore", "missing", "`update`");
+    let replace = await_line(site, "bao", "replace", "missing", "not allowed to remove");
+    let restore = await_line(site, "bao", "restore", "missing", "not allowed to restore");
     assert_refuses(
         site,
         "replace bao h2.lab.test --with h4.lab.test",
