@@ -87,7 +87,10 @@ function overflowFaults(): string[] {
         const range = new Range();
         range.selectNode(node);
         const box = range.getBoundingClientRect();
-        if (box.width > 0) check(`"${node.data.trim().slice(0, 40)}"`, box, element);
+        const text = `"${node.data.trim().slice(0, 40)}"`;
+        if (box.width > 0) check(text, box, element);
+        // Text that may break anywhere never leaves its card, however little room it gets.
+        if (box.width < 56 && box.height > 80) faults.set(element, `${text} is squeezed into ${Math.round(box.width)} px`);
       }
     }
     for (const child of element.children) visit(child);

@@ -151,11 +151,12 @@ test("the checks find each kind of fault", { tag: "@full" }, async ({ page }) =>
   expect(await faultsOf("correct", correct)).toEqual([]);
 
   const faults = await faultsOf("faulty", `<div class="wide">${word}</div>
+    <div style="width: 30px; overflow-wrap: anywhere">${word}</div>
     <div class="cut" style="overflow: hidden">${word}</div>
     <div class="banner"><p>n1 is down</p><p>n2 leads. n3 follows.</p>${button}</div>
     <div class="banner">${button}</div>
     <style>@media (prefers-color-scheme: dark) { h1 { color: #eee; background: #fff } }</style>
     <div class="low" style="height: 4px">Text</div>`);
-  const expected = ["leaves div.wide", "leaves div.cut", "leaves div.low", "390 px: the page scrolls sideways", "3 sentences", "2 banners", "2 main buttons", "color-contrast"];
+  const expected = ["leaves div.wide", "leaves div.cut", "is squeezed", "leaves div.low", "390 px: the page scrolls sideways", "3 sentences", "2 banners", "2 main buttons", "color-contrast"];
   for (const fault of expected) expect(faults).toContainEqual(expect.stringContaining(fault));
 });
