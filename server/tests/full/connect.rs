@@ -158,7 +158,7 @@ async fn new_user_connects_openbao() {
     let lacks = "token is not allowed to restore a snapshot";
     assert!(
         restore["text"].as_str().unwrap().contains(lacks),
-        "{restore}"
+        "{connected}"
     );
     let step = restore["next_steps"][0]["command"].as_str().unwrap();
     let output = user.shell(step, &user.variables).await;

@@ -34,13 +34,14 @@ impl Openbao {
             lines.push(failed("token-missing", text, hint));
         }
         if lines.iter().any(|line| line.ok) {
-            self.cluster.state().memory.permissions_at = None;
             let long = self.cluster.status_timeout * 2 + Duration::from_millis(500);
+            // The first poll finds the leader, and starts a login.
+            polling::poll(self, long).await;
             if let Some(session) = self.token.session() {
-                // The first poll finds the leader, and starts the login.
-                polling::poll(self, long).await;
                 lines.extend(session.diagnose().await);
             }
+            // It may have asked a standby that does not know a new token or policy yet.
+            self.cluster.state().memory.permissions_at = None;
             let observation = polling::poll(self, long).await;
             lines.extend(self.kind_line(&observation));
             lines.extend(self.token_lines());
@@ -161,7 +162,10 @@ mod tests {
             ("sys/storage/raft/configuration", _) => recorded!("configuration-leader"),
             ("sys/storage/raft/autopilot/state", true) => recorded!("autopilot-state"),
             ("sys/ha-status", true) => recorded!("ha-status-leader"),
-            ("sys/capabilities-self", _) => recorded!("capabilities-self-operator"),
+            ("sys/capabilities-self", false) => {
+                r#"{"response":{"status":403,"body":{"errors":["permission denied"]}}}"#
+            }
+            ("sys/capabilities-self", true) => recorded!("capabilities-self-operator"),
             _ => r#"{"response":{"status":404,"body":{"errors":[]}}}"#,
         }
     }
@@ -202,17 +206,31 @@ mod tests {
         addresses
     }
 
+    fn driver(seed: &str) -> Openbao {
+        Openbao::new(ConnectionSettings {
+            token: Some(Secret::new("s.recorded-token")),
+            status_timeout: Duration::from_secs(30),
+            ..ConnectionSettings::new("recorded", Kind::Openbao, vec![seed.to_owned()])
+        })
+        .unwrap()
+    }
+
+    #[tokio::test]
+    async fn permissions_come_from_the_leader_if_the_seed_is_behind() {
+        let addresses = four_nodes().await;
+        let lines = driver(&addresses[1]).diagnose().await;
+        assert!(
+            lines.iter().any(|line| line.code == "permissions"),
+            "{lines:?}"
+        );
+    }
+
     /// A standby reports only the address of the leader; the leader reports those of all others.
     #[tokio::test]
     async fn first_poll_reaches_all_members_from_any_seed() {
         let addresses = four_nodes().await;
         for seed in &addresses {
-            let driver = Openbao::new(ConnectionSettings {
-                token: Some(Secret::new("s.recorded-token")),
-                status_timeout: Duration::from_secs(30),
-                ..ConnectionSettings::new("recorded", Kind::Openbao, vec![seed.clone()])
-            })
-            .unwrap();
+            let driver = driver(seed);
             let nodes = polling::poll(&driver, Duration::from_secs(60)).await.nodes;
             let reached = nodes.iter().filter(|node| node.answered());
             assert_eq!(reached.count(), 4, "from {seed}: {nodes:?}");
