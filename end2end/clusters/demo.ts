@@ -66,6 +66,11 @@ export class Demo {
     return readNodes(this.program.lines);
   }
 
+  /** The command that the demo has printed below the line with this text. */
+  commandBelow(text: string): Promise<string> {
+    return this.program.until(text, (lines) => lines.find((_, at) => lines[at - 1]?.includes(text))?.trim(), 60_000);
+  }
+
   get pid(): number {
     return this.program.pid;
   }
