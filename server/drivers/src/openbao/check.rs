@@ -1,7 +1,7 @@
 //! `quorate check` for OpenBao: whether each seed is reachable and trusted, and what polls do not
 //! report about the token.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_driver_api::Diagnosis;
 use quorate_model::{Kind, Note, Observation};
@@ -35,12 +35,13 @@ impl Openbao {
         }
         if lines.iter().any(|line| line.ok) {
             let long = self.cluster.status_timeout * 2 + Duration::from_millis(500);
-            // The first poll finds the leader, and starts a login.
+            // The first poll only finds the leader, and starts a login. It may reach a standby that does
+            // not know a new token or policy yet, so the permissions wait for the second.
+            self.cluster.state().memory.permissions_at = Some(Instant::now());
             polling::poll(self, long).await;
             if let Some(session) = self.token.session() {
                 lines.extend(session.diagnose().await);
             }
-            // It may have asked a standby that does not know a new token or policy yet.
             self.cluster.state().memory.permissions_at = None;
             let observation = polling::poll(self, long).await;
             lines.extend(self.kind_line(&observation));
@@ -218,11 +219,10 @@ mod tests {
     #[tokio::test]
     async fn permissions_come_from_the_leader_if_the_seed_is_behind() {
         let addresses = four_nodes().await;
-        let lines = driver(&addresses[1]).diagnose().await;
-        assert!(
-            lines.iter().any(|line| line.code == "permissions"),
-            "{lines:?}"
-        );
+        let driver = driver(&addresses[1]);
+        let lines = driver.diagnose().await;
+        let permissions = driver.cluster.state().memory.permissions.clone();
+        assert!(permissions.unwrap().are_known, "{lines:?}");
     }
 
     /// A standby reports only the address of the leader; the leader reports those of all others.
