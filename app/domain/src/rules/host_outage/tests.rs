@@ -48,7 +48,8 @@ impl Site {
                     .map(|member| Placement::of_member(&registration.name, member))
                     .collect(),
             });
-            let view = cluster.poll().later(120_000).view();
+            let mut view = cluster.poll().later(120_000).view();
+            view.name = name.into();
             now = view.observed_at.unwrap();
             clusters.insert(name.into(), (Arc::new(summary(&view)), registration));
         }
