@@ -26,7 +26,7 @@ fn replaces_a_dead_host_and_a_member_on_its_own_machine() {
     assert!(
         audit
             .lines()
-            .any(|line| ["join", "h4.lab.test", "succeeded"]
+            .any(|line| ["Start etcd", "h4.lab.test", "succeeded"]
                 .iter()
                 .all(|word| line.contains(word))),
         "{audit}"
