@@ -177,6 +177,10 @@ pub fn restarts(view: &ClusterView, installations: &[&Installation], now: Timest
     }
 }
 
+pub fn restart_must_wait(why: &str) -> String {
+    format!("A restart is not safe now. {why}")
+}
+
 pub fn cannot_join(rules: &[String]) -> String {
     match rules {
         [] => "No new address may join: `join_allowed` is empty.".to_owned(),

@@ -56,6 +56,12 @@ impl<'a> ReadinessFacts<'a> {
                 self.permission_step(&[Verb::Snapshot]),
             ));
         }
+        // The planner also accepts a restart that has to wait for a failed voter.
+        self.member_loss().map_err(|gap| match gap {
+            _ if !view.maintenance.is_empty() => unknown(words::during_maintenance(), None),
+            Gap::Missing(why, step) => Gap::Missing(words::restart_must_wait(&why), step),
+            other => other,
+        })?;
         Ok(words::restarts(view, &installations, self.situation.now))
     }
 

@@ -506,6 +506,23 @@ fn without(mut cluster: TestCluster, lost: &str) -> TestCluster {
     cluster.silent(lost).poll().later(30_000)
 }
 
+#[test]
+fn restart_needs_a_voter_to_spare() {
+    for kind in Kind::ALL {
+        for lost in ["n1", "n2"] {
+            let site = Prepared::new(without(cluster(kind, 3), lost));
+            assert_ne!(site.line(Restart).state, Ready, "{kind:?} without {lost}");
+        }
+    }
+    let site = Prepared::new(without(cluster(Kind::Etcd, 3), "n2"));
+    assert_eq!(
+        site.line(Restart).next_steps,
+        site.line(MemberLoss).next_steps
+    );
+    let larger = Prepared::new(without(cluster(Kind::Etcd, 5), "n2"));
+    assert_eq!(larger.line(Restart).state, Ready);
+}
+
 /// Readiness projects a loss. Here the members fail in the polls, and the planners get the result.
 #[test]
 fn ready_implies_that_planners_accept_after_the_loss() {

@@ -185,7 +185,7 @@ pub fn set_deployment(registration: &Registration) -> NextStep {
     let unit = registration.kind.packaged_unit().unwrap_or_default();
     NextStep::command(
         format!(
-            "If systemd runs them as {unit}.service, add this after the block of {name} {then} Another service also needs unit = \"NAME\"."
+            "If systemd runs them as {unit}.service, add this after the block of {name} {then} If the service has another name, also add unit = \"NAME\"."
         ),
         "[clusters.hosts]\ndeployment = \"systemd\"".to_owned(),
     )
