@@ -189,6 +189,8 @@ pub fn is_about(event: &Event, member: &MemberView) -> bool {
     match &event.what {
         EventKind::MaintenanceStarted { members, .. }
         | EventKind::MaintenanceEnded { members, .. } => members.iter().any(|name| is_name(name)),
+        // Of a group that nobody watched, only the counts are known. It may be about any member.
+        EventKind::MembershipChanged { member_ids, .. } if member_ids.is_empty() => true,
         EventKind::Change { member_ids, .. }
         | EventKind::Plan { member_ids, .. }
         | EventKind::MembershipChanged { member_ids, .. } => member_ids.contains(&member.id),
@@ -279,6 +281,13 @@ mod tests {
         for (what, expected) in [
             (changed("A learner joined.", "n1"), true),
             (changed("n2 moved to n1.", "n2"), false),
+            (
+                EventKind::MembershipChanged {
+                    text: "3 voters, before 2.".to_owned(),
+                    member_ids: Vec::new(),
+                },
+                true,
+            ),
             (
                 EventKind::LeaderLost {
                     member: "n1".into(),
