@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use quorate_model::{
-    Answer, Hazard, Issue, IssueCode, LeaderStatus, MemberId, NodeReport, Note, Quorum,
+    Answer, Hazard, Issue, IssueCode, LeaderStatus, MemberId, NextStep, NodeReport, Note, Quorum,
     ResponseStatus, Severity, Statement, Timestamp, Verdict,
 };
 
@@ -195,6 +195,10 @@ pub(crate) fn verdict(status: &ClusterStatus<'_>, issues: &[Issue]) -> Verdict {
 
 fn votes_and_answers(member: &MemberStatus<'_>) -> bool {
     member.member.role.votes() && member.answering
+}
+
+const fn is_change(step: &NextStep) -> bool {
+    step.action.is_some() || step.plan.is_some()
 }
 
 fn issue_key(code: &IssueCode, member: Option<&str>) -> String {

@@ -1,11 +1,10 @@
 //! What a policy does, what it needs from a person, and which of its keys cannot work.
 
 use quorate_model::{
-    ClusterView, Issue, IssueCode, NextStep, Policy, PolicyState, Severity, Statement, Verb,
-    capability,
+    ClusterView, Issue, IssueCode, Policy, PolicyState, Severity, Statement, Verb, capability,
 };
 
-use super::issue;
+use super::{is_change, issue};
 use crate::{rules::observe::status::ClusterStatus, text};
 
 /// How long an action stays an issue, in milliseconds: long enough for every receiver.
@@ -62,7 +61,6 @@ fn defer_to_policy(status: &ClusterStatus<'_>, issue: &mut Issue) {
         .filter_map(|member| status.observation.progress.get(&member.member.id));
     let is_lost_voter = progress.any(|progress| progress.is_lost)
         && member.is_some_and(|member| member.member.role.votes());
-    let is_change = |step: &NextStep| step.action.is_some() || step.plan.is_some();
     if let Some(first) = issue
         .next_steps
         .iter()

@@ -223,6 +223,13 @@ fn mute(work: &OpenWork, found: &mut [Issue], now: Timestamp) {
         if is_explained {
             issue.silence();
         }
+        // A member that is away on purpose is not to be removed or replaced.
+        if issue.code == IssueCode::MemberUnreachable
+            && issue.member.as_ref().is_some_and(is_reserved)
+            && let Some(first) = issue.next_steps.iter().position(super::is_change)
+        {
+            issue.edit_next_steps(|steps| steps.truncate(first));
+        }
     }
 }
 

@@ -21,6 +21,11 @@ fn maintenance_mutes_member_until_it_is_overdue() {
     );
     assert!(view.issues.iter().all(|issue| issue.muted));
     let overdue = cluster.later(600_000).view();
+    let advises_removal = [&view, &overdue].map(|view| {
+        let mut steps = view.issues[0].next_steps.iter();
+        steps.any(|step| step.action.is_some())
+    });
+    assert_eq!(advises_removal, [false, true]);
     assert_eq!(
         found(&overdue),
         [
