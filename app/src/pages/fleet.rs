@@ -125,7 +125,7 @@ fn figures(state: &PageState) -> AnyView {
             tone: tone(degraded, Tone::Warn),
         },
         Figure {
-            label: words::CHANGES_RUNNING,
+            label: words::OPEN_WORK,
             value: running.to_string(),
             note: words::newest_change(&state.events, running),
             tone: Tone::Plain,

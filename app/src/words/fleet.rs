@@ -15,7 +15,7 @@ pub const LAG_15_MIN: &str = "Last 15 min";
 
 pub const AT_RISK: &str = "At risk";
 pub const DEGRADED: &str = "Degraded";
-pub const CHANGES_RUNNING: &str = "Changes running";
+pub const OPEN_WORK: &str = "Work in progress";
 pub const HIGHEST_LAG: &str = "Highest lag";
 
 pub const FILTER: &str = "Filter by name, type, zone, tag";
