@@ -67,6 +67,7 @@ fn damaged_member_is_replaced_on_its_machine() {
         .replace("kubeadm join", "sudo /opt/lab/setup.sh join_kubernetes");
     site.paste("h3", &join);
     await_line(&site, "etcd", "member-loss", "ready", "");
+    site.assert_members(&FIRST_HOSTS);
 }
 
 #[test]
