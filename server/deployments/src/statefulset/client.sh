@@ -68,6 +68,18 @@ in_pod() {
   pod_script | namespaced exec --stdin "$target" --container "$CONTAINER" -- env "MOUNT=$MOUNT" "CONTAINER_ID=${CONTAINER_ID:-}" sh -s "$@"
 }
 
+# The status of the StatefulSet also counts pods that are stopping, or gone already.
+print_ready_pod() {
+  for number in $(seq 0 "$REPLICAS"); do
+    found=$(namespaced get pod "$STATEFULSET-$number" --ignore-not-found --output 'jsonpath={.status.conditions[?(@.type=="Ready")].status}{.metadata.deletionTimestamp}')
+    if [ "$found" = True ]; then
+      echo "$STATEFULSET-$number"
+      return
+    fi
+  done
+  return 1
+}
+
 # Production and staging often have the same names. One pod of this cluster is the proof.
 check_identity() {
   stranger='' has_response=false
@@ -79,8 +91,8 @@ check_identity() {
     esac
   done
   [ -z "$stranger" ] || fail "$stranger in this context belongs to another cluster. Select the right one: kubectl config use-context NAME"
-  if [ "$has_response" = false ] && [ -n "$(of_set '{.status.readyReplicas}')" ]; then
-    in_pod "$STATEFULSET-0" print_identity || true
+  if [ "$has_response" = false ] && ready_pod=$(print_ready_pod); then
+    in_pod "$ready_pod" print_identity || true
     fail "Pods are ready, but their own command line does not reach them. You need the right to exec, and the API must also listen on 127.0.0.1."
   fi
   say "warning: No pod shows which cluster it belongs to. Make sure that the context is the right one."

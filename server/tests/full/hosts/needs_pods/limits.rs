@@ -9,6 +9,8 @@ use crate::hosts::{
 /// It shows the namespace `staging` in place of `openbao`, as the context of another cluster would.
 const OTHER_CONTEXT: &str = r#"QUORATE_KUBECTL='f() { [ "$2" != --namespace ] || shift 3; kubectl --namespace staging "$@"; }; f'"#;
 
+const NO_EXEC: &str = r#"QUORATE_KUBECTL='f() { case "$*" in *"exec --stdin"*) false ;; *) kubectl "$@" ;; esac; }; f'"#;
+
 #[test]
 fn pods_of_another_cluster_are_refused() {
     let lab = Lab::start(&["pods-shamir"]);
@@ -26,6 +28,11 @@ fn pods_of_another_cluster_are_refused() {
             "{refused:?}"
         );
     }
+    let unproven = lab.run("ops", &format!("{NO_EXEC} {}", one_command("restart bao")));
+    assert!(
+        unproven.code == Some(3) && unproven.stdout.contains("does not reach them"),
+        "{unproven:?}"
+    );
     site.assert_refused("restart bao --expect reboot", "kubectl drain");
     lab.run(
         "ops",

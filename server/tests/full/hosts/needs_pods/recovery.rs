@@ -68,6 +68,8 @@ fn pasted_recoveries_create_the_survivor_and_can_be_undone() {
     // The others were only scaled away, so this recovery is a mistake.
     site.losing_writes(|site| {
         lab.kubectl("scale sts/openbao --replicas 1");
+        // A pod that is stopping has lost its name, but can still vote.
+        lab.kubectl("wait --for delete pod/openbao-1 --timeout 3m");
         site.await_view("bao", |view| {
             view["quorum"]["answering"] == 1 && view["leader"]["status"] != "agreed"
         });
