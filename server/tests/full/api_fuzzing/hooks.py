@@ -82,7 +82,8 @@ def use_real_path(case):
     collection = case.path.split("/")[1]
     if "name" in parameters:
         parameters["name"] = SCHEDULE if collection == "schedules" else CLUSTER
-    if "id" in parameters and (items := get(f"/{collection}")["items"]):
+    # Step-up requests cannot be listed.
+    if "id" in parameters and collection != "login" and (items := get(f"/{collection}")["items"]):
         parameters["id"] = choices.choice(items[:5])["id"]
     if "seq" in parameters:
         parameters["seq"] = choices.randint(1, 3)
