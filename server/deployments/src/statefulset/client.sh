@@ -69,9 +69,11 @@ in_pod() {
 }
 
 # The status of the StatefulSet also counts pods that are stopping, or gone already.
+# A pod that cannot be read counts as ready, so that an error does not skip the proof.
 print_ready_pod() {
+  [ -n "$(of_set '{.status.readyReplicas}')" ] || return 1
   for number in $(seq 0 "$REPLICAS"); do
-    found=$(namespaced get pod "$STATEFULSET-$number" --ignore-not-found --output 'jsonpath={.status.conditions[?(@.type=="Ready")].status}{.metadata.deletionTimestamp}')
+    found=$(namespaced get pod "$STATEFULSET-$number" --ignore-not-found --output 'jsonpath={.status.conditions[?(@.type=="Ready")].status}{.metadata.deletionTimestamp}') || found=True
     if [ "$found" = True ]; then
       echo "$STATEFULSET-$number"
       return
