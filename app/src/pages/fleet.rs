@@ -127,7 +127,7 @@ fn figures(state: &PageState) -> AnyView {
         Figure {
             label: words::OPEN_WORK,
             value: running.to_string(),
-            note: words::newest_change(&state.events, running),
+            note: words::open_work_note(&state.events, running),
             tone: Tone::Plain,
         },
         Figure {

@@ -196,15 +196,14 @@ pub const fn degraded_note(clusters: usize) -> &'static str {
     }
 }
 
-/// Where the newest change runs or ran.
+/// Where to find the work in progress; or, if there is none, where the last change ran.
 #[must_use]
-pub fn newest_change(events: &[ActivityItem], running: u32) -> String {
+pub fn open_work_note(events: &[ActivityItem], running: u32) -> String {
     let newest = events.iter().find(|event| event.change.is_some());
     match (newest.and_then(|event| event.cluster.as_ref()), running) {
         (None, 0) => "none recently".to_owned(),
-        (None, _) => "see Changes".to_owned(),
         (Some(cluster), 0) => format!("latest: {cluster}"),
-        (Some(cluster), _) => format!("newest: {cluster}"),
+        _ => "see Changes".to_owned(),
     }
 }
 
