@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -230,7 +231,8 @@ func (c *change) resolve(err error, done func(*role.Membership) bool, member str
 			return protocol.Receipt{}, c.rejection(m)
 		}
 		if time.Now().After(end) || c.ctx.Err() != nil {
-			return protocol.Receipt{}, protocol.Unknown(fmt.Sprintf("The change was sent to Raft, but its outcome is unknown (%v).", err))
+			cause := cmp.Or(err, readErr, errors.New("the membership does not show it yet"))
+			return protocol.Receipt{}, protocol.Unknown(fmt.Sprintf("The change was sent to Raft, but its outcome is unknown (%v).", cause))
 		}
 		sleep(c.ctx, 50*time.Millisecond)
 	}
