@@ -1,7 +1,7 @@
 //! Authentication to etcd. If it or the address is wrong, `quorate check` names the cause in one
 //! line.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use quorate_driver_api::{Applied, Diagnosis, Driver, PollContext};
 use quorate_drivers::{ConnectionSettings, Login, connect};
@@ -20,6 +20,8 @@ use crate::watched_cluster::WatchedCluster;
 
 const ROOT: &str = "a password of root";
 const OP: &str = "a password of op";
+/// On a busy machine, etcd needs more than the usual timeout to hash a password.
+const SIGN_IN_TIMEOUT: Duration = Duration::from_secs(5);
 
 fn signing_in(cluster: &Cluster, name: &str, password: &str) -> ConnectionSettings {
     let seeds = ["n1", "n2"].map(|node| cluster.node(node).client.clone());
@@ -28,6 +30,7 @@ fn signing_in(cluster: &Cluster, name: &str, password: &str) -> ConnectionSettin
             username: name.to_owned(),
             password: Secret::new(password),
         }),
+        status_timeout: SIGN_IN_TIMEOUT,
         ..connection(seeds.to_vec())
     }
 }
@@ -115,7 +118,7 @@ async fn passwords(version: Version) {
 async fn assert_session_survives_restarts(cluster: &mut Cluster) {
     let driver: Arc<dyn Driver> = connect(signing_in(cluster, "root", ROOT)).unwrap();
     let dir = tempfile::tempdir().unwrap();
-    let observation = driver.observe(DEADLINE).await;
+    let observation = driver.observe(SIGN_IN_TIMEOUT + DEADLINE).await;
     assert!(
         observation.nodes.iter().all(|node| node.answered()),
         "{observation:#?}"

@@ -220,8 +220,8 @@ async fn rejects_hostile_responses_within_200_mb() {
             let hostile = HostileMember::start(kind).await;
             for (name, behavior, expected) in &behaviors {
                 hostile.set_behavior(behavior.clone());
-                // The stand-in for etcd needs seconds to convert a crowd.
-                let is_slow = matches!((kind, behavior), (Kind::Etcd, Behavior::Crowd { .. }));
+                // A stand-in may need seconds to write a crowd.
+                let is_slow = matches!(behavior, Behavior::Crowd { .. });
                 let mut connection = connection_to(&hostile);
                 connection.status_timeout = if is_slow {
                     LATE
