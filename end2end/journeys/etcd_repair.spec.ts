@@ -25,6 +25,8 @@ test("the banner guides the replacement of a dead etcd member", { tag: "@full" }
   await etcd.kill("n2");
 
   await test.step("remove the dead member", async () => {
+    // If n2 was the leader, the election has a banner of its own first.
+    await expect(banner.locator(".banner-text")).toContainText("n2 is unreachable.", LONG);
     await expect(banner).toContainText("If n2 does not come back", LONG);
     await cluster.openDetails();
     await checkAccessibility(page, "etcd-repair-dead");
