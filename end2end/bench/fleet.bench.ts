@@ -83,7 +83,7 @@ test("500 simulated clusters", async ({ countedConsole, signedIn }) => {
 test("500 stand-ins for OpenBao clusters", async ({ countedConsole, signedIn }, info) => {
   const standIn = await OpenBaoStandIn.start(folderOf(info.outputPath(), "stand-in"), CLUSTERS);
   const served = await countedConsole(standIn.tables(clusterNames(CLUSTERS)));
-  await measure("stand-ins for OpenBao clusters, polled over HTTP", served, await signedIn(served));
+  await measure("stand-ins for OpenBao clusters, polled over TLS", served, await signedIn(served));
   await standIn.stop();
 });
 

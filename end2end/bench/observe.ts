@@ -30,12 +30,14 @@ export function memory(pid: number): number {
   return (Number(found![1]) * 1_024) / 1e6;
 }
 
-export function openFiles(pid: number): number {
-  return readdirSync(`/proc/${pid}/fd`).length;
+/** The most memory that a process has had (its peak resident set size), in megabytes. */
+export function peakMemory(pid: number): number {
+  const found = /^VmHWM:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
+  return (Number(found![1]) * 1_024) / 1e6;
 }
 
-export function openFilesLimit(pid: number): number {
-  return Number(/^Max open files\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, "utf8"))![1]);
+export function openFiles(pid: number): number {
+  return readdirSync(`/proc/${pid}/fd`).length;
 }
 
 /** The processor time of a process and of its finished children, in seconds. */

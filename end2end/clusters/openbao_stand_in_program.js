@@ -1,14 +1,16 @@
 // A stand-in for many OpenBao clusters of three voters. Only for measurements: it answers what Quorate polls, the
 // leaders never change, and the logs grow by 20 entries a second. Node runs it directly, so it is JavaScript.
 //
-// Arguments: a loopback address, the number of its first cluster, and how many it serves. It prints the addresses of
-// the leaders. For each line on stdin, it prints the polls since the previous one. It ends when stdin closes.
+// Arguments: a port, the number of its first cluster, how many it serves, and the files of a certificate and its key.
+// It listens on all addresses of its network namespace, and the address of a connection selects the member. It prints
+// the addresses of the leaders. For each line on stdin, it prints the polls since the previous one. It ends when stdin
+// closes.
 
 import { readFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer } from "node:https";
 import { createInterface } from "node:readline";
 
-const [HOST, FIRST, COUNT] = process.argv.slice(2);
+const [PORT, FIRST, COUNT, CERTIFICATE, KEY] = process.argv.slice(2);
 const VERSION = "2.7.2";
 const ENTRIES_PER_SECOND = 20;
 const IDS = ["n1", "n2", "n3"];
@@ -31,19 +33,18 @@ const lastIndex = () => Math.floor((Date.now() / 1_000) * ENTRIES_PER_SECOND);
 class StandInCluster {
   api = {};
   polls = 0;
+  handshakes = 0;
   polledAt = performance.now();
   longestGap = 0;
 
   constructor(number) {
     this.number = number;
+    for (const id of IDS) this.api[id] = `https://${this.host(id)}:${PORT}`;
   }
 
-  async start() {
-    for (const id of IDS) {
-      const server = createServer({ keepAliveTimeout: 300_000 }, (request, response) => this.respond(id, request, response));
-      await new Promise((resolve) => server.listen(0, HOST, resolve));
-      this.api[id] = `http://${HOST}:${server.address().port}`;
-    }
+  /** The clusters take turns in five networks. */
+  host(id) {
+    return `10.${4 * (this.number % 5) + IDS.indexOf(id)}.${this.number >> 7}.${(this.number & 127) + 1}`;
   }
 
   /** The time since the last poll counts too, or a cluster that is no longer polled would have no gap. */
@@ -52,14 +53,15 @@ class StandInCluster {
   }
 
   takePolls() {
-    const taken = { count: this.polls, longestGapMs: Math.round(this.gap()) };
+    const taken = { count: this.polls, longestGapMs: Math.round(this.gap()), handshakes: this.handshakes };
     this.polls = 0;
+    this.handshakes = 0;
     this.longestGap = 0;
     return taken;
   }
 
   raftAddress(id) {
-    return `10.${this.number >> 8}.${this.number & 255}.${IDS.indexOf(id) + 1}:8201`;
+    return `${this.host(id)}:8201`;
   }
 
   respond(id, request, response) {
@@ -128,7 +130,17 @@ function readPaths(request, done) {
 }
 
 const clusters = Array.from({ length: Number(COUNT) }, (_, offset) => new StandInCluster(Number(FIRST) + offset));
-for (const cluster of clusters) await cluster.start();
+const members = new Map(clusters.flatMap((cluster) => IDS.map((id) => [cluster.host(id), { cluster, id }])));
+const server = createServer({ cert: readFileSync(CERTIFICATE), key: readFileSync(KEY), keepAliveTimeout: 300_000 }, (request, response) => {
+  const member = members.get(request.socket.localAddress);
+  if (member === undefined) request.destroy();
+  else member.cluster.respond(member.id, request, response);
+});
+server.on("secureConnection", (socket) => {
+  const member = members.get(socket.localAddress);
+  if (member !== undefined) member.cluster.handshakes += 1;
+});
+await new Promise((resolve) => server.listen(Number(PORT), "0.0.0.0", resolve));
 console.log(JSON.stringify(clusters.map((cluster) => cluster.api.n1)));
 createInterface({ input: process.stdin })
   .on("line", () => console.log(JSON.stringify(clusters.map((cluster) => cluster.takePolls()))))

@@ -20,8 +20,9 @@ export class ConsoleServer {
   /**
    * @param clusters the configuration's `[[clusters]]` tables
    * @param outside the address for browsers if it differs; may be computed from the port
+   * @param launcher a command that replaces itself with the program, such as `taskset`
    */
-  static async start(folder: string, clusters: string, outside?: string | ((port: number) => string)): Promise<ConsoleServer> {
+  static async start(folder: string, clusters: string, outside?: string | ((port: number) => string), launcher: string[] = []): Promise<ConsoleServer> {
     const port = await reservePort();
     const address = `http://127.0.0.1:${port}`;
     const reached = typeof outside === "function" ? outside(port) : outside ?? address;
@@ -32,7 +33,8 @@ export class ConsoleServer {
       config,
       `[server]\nlisten = "127.0.0.1:${port}"\nexternal_url = "${reached}/"\ndata_dir = "${join(folder, "console")}"\n\n${tables}\n`,
     );
-    const program = new Program(quorate(), ["serve", "--config", config], { log: join(folder, "console.log") });
+    const [command, ...args] = [...launcher, quorate(), "serve", "--config", config];
+    const program = new Program(command!, args, { log: join(folder, "console.log") });
     const served = new ConsoleServer(program, database, config, address, reached);
     try {
       await until("the console is ready", async () => {

@@ -20,12 +20,12 @@ export function recipe(file: string, values: Values, mount: string): string {
 }
 
 /** Creates a key and a self-signed certificate for `raft.example`. */
-export function certificate(folder: string): { certificate: string; key: string } {
+export function certificate(folder: string, days = 2): { certificate: string; key: string } {
   const made = { certificate: join(folder, "raft.example.pem"), key: join(folder, "raft.example.key") };
   execFileSync(
     "openssl",
     [
-      "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2",
+      "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", String(days),
       "-subj", "/CN=raft.example", "-addext", "subjectAltName=DNS:raft.example",
       // `quorate login` refuses the certificate of an authority as that of a server.
       "-addext", "basicConstraints=critical,CA:FALSE",

@@ -4,7 +4,7 @@
 mod first_build;
 mod results;
 
-use std::{io::Write as _, path::PathBuf, process::ExitCode};
+use std::{io::Write as _, path::PathBuf, process::{Command, ExitCode}};
 
 use anyhow::{bail, ensure};
 use results::Results;
@@ -19,7 +19,7 @@ const IN_BROWSER: [(&str, &str); 12] = [
     ("page", "bytes, requests and time to open a cluster's page"),
     ("leader", "time until a new leader is visible"),
     ("watching", "audit lines and processor time for OpenBao"),
-    ("fleet", "500 clusters: processor, stream, browser, memory"),
+    (FLEET, "500 clusters: processor, stream, browser, memory"),
     ("streams", "20 clusters with 250 open pages"),
     ("tabs", "live tabs of one browser over plain HTTP"),
     ("rest", "three clusters without a page, REST reads"),
@@ -30,10 +30,11 @@ const IN_BROWSER: [(&str, &str); 12] = [
     ),
     (ENDURANCE, "memory over an hour"),
     (SNAPSHOT, "a snapshot of 2 GB: time and memory"),
-    (POLLING, "how many clusters one instance polls over HTTP"),
+    (POLLING, "up to 5,000 clusters in one core, and an outage of a fifth"),
 ];
 const DEMO: &str = "demo";
 const ENDURANCE: &str = "endurance";
+const FLEET: &str = "fleet";
 const POLLING: &str = "polling";
 const SNAPSHOT: &str = "snapshot";
 /// Measurements outside of the browser.
@@ -77,6 +78,11 @@ fn options<'a>(words: &[&'a str]) -> anyhow::Result<Options<'a>> {
             ("--runs", Some(number)) if is_number(number) => {
                 options.variables.push(("QUORATE_TEST_BENCH_RUNS", number));
             }
+            ("--clusters", Some(numbers)) if numbers.split(',').all(is_number) => {
+                options
+                    .variables
+                    .push(("QUORATE_TEST_BENCH_CLUSTERS", numbers));
+            }
             _ => bail!("{}", usage()),
         }
     }
@@ -97,9 +103,10 @@ fn usage() -> String {
         .map(|(name, what)| format!("  {name:<10} {what}\n"))
         .collect();
     format!(
-        "usage: cargo xtask bench [NAME…] [--seconds N] [--runs N] [--program PATH]\n{names}\
+        "usage: cargo xtask bench [NAME…] [--seconds N] [--runs N] [--clusters N,…] [--program PATH]\n{names}\
          Without a name: all but the last ten. --seconds sets the length of each observation, \
-         --runs the number of elections or of runs of polling, --program measures a finished program."
+         --runs the number of elections, --clusters the sizes of the fleets in polling, \
+         --program measures a finished program."
     )
 }
 
@@ -167,19 +174,42 @@ fn in_playwright(
         Some(program) => program.clone(),
         None => build(workspace)?,
     };
-    let mut playwright = journeys::playwright(workspace, &program);
     if names.contains(&SNAPSHOT) {
         // The standard tools that Quorate's snapshots are compared with.
         system::require(&[("age", "age"), ("rclone", "rclone")])?;
     }
-    step::run(
-        "measuring",
+    let mut outcome = Ok(());
+    for name in names {
+        let mut playwright = journeys::playwright(workspace, &program);
         playwright
             .env(results::FILE, &results.path)
             .envs(options.variables.iter().copied())
             .args(["--config", "bench.config.ts"])
-            .args(names.iter().map(|name| format!("bench/{name}.bench.ts"))),
-    )
+            .arg(format!("bench/{name}.bench.ts"));
+        if [FLEET, POLLING].contains(name) {
+            system::require(&[("ip", "iproute2")])?;
+            playwright = in_own_network(&playwright);
+        }
+        outcome = outcome.and(step::run(&format!("measuring {name}"), &mut playwright));
+    }
+    outcome
+}
+
+/// The same command in a new network namespace, in which it may add addresses without being root.
+fn in_own_network(command: &Command) -> Command {
+    let mut unshare = Command::new("unshare");
+    unshare
+        .args(["--user", "--map-root-user", "--net", "sh", "-c"])
+        .arg(r#"PATH=$PATH:/usr/sbin && ip link set lo up && exec "$0" "$@""#)
+        .arg(command.get_program())
+        .args(command.get_args());
+    for (name, value) in command.get_envs() {
+        unshare.env(name, value.unwrap_or_default());
+    }
+    if let Some(folder) = command.get_current_dir() {
+        unshare.current_dir(folder);
+    }
+    unshare
 }
 
 /// Prints its own results.
