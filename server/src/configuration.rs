@@ -10,6 +10,7 @@
 
 mod approvals;
 mod audit;
+mod authorities;
 mod backup;
 mod clusters;
 mod difference;

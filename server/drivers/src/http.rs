@@ -17,6 +17,7 @@ mod connections;
 mod error;
 pub(crate) mod grpc;
 mod handshake;
+mod pool;
 mod rate_limits;
 mod servers;
 mod tls;
@@ -24,11 +25,12 @@ mod tls;
 use std::time::Duration;
 
 use address_policy::Destination;
+use connections::ConnectionFactory;
 pub use connections::{Call, Reply, Stream};
-use connections::{ConnectionFactory, IDLE_PER_MEMBER};
-pub(crate) use connections::{Connections, IDLE_TIMEOUT, RequestKind};
+pub(crate) use connections::{Connections, RequestKind};
 pub use error::RequestError;
 pub(crate) use handshake::read_certificate;
+pub(crate) use pool::Budget;
 use quorate_driver_api::parse_origin;
 use quorate_model::Note;
 use reqwest::{ClientBuilder, Method, redirect};
@@ -55,16 +57,12 @@ impl Client {
     /// # Errors
     /// If the certificates cannot be used.
     pub fn new(connection: &ConnectionSettings) -> Result<Self, ConnectError> {
-        Self::with_factory(&factory(connection)?, connection)
+        Ok(Self::with_factory(&factory(connection)?, connection))
     }
 
-    fn with_factory(
-        factory: &ConnectionFactory,
-        connection: &ConnectionSettings,
-    ) -> Result<Self, ConnectError> {
-        let keep_few = |reads: ClientBuilder| reads.pool_max_idle_per_host(IDLE_PER_MEMBER);
-        let (reads, changes) = connections(factory, connection, base_builder, keep_few)?;
-        Ok(Self { reads, changes })
+    fn with_factory(factory: &ConnectionFactory, connection: &ConnectionSettings) -> Self {
+        let (reads, changes) = connections(factory, connection, base_builder, |reads| reads);
+        Self { reads, changes }
     }
 
     /// A read. The total timeout is 1 s unless [`Call::within`] sets another.
@@ -117,7 +115,7 @@ impl Http2 {
     /// # Errors
     /// If the certificates cannot be used.
     pub fn new(connection: &ConnectionSettings) -> Result<Self, ConnectError> {
-        Self::with_factory(factory(connection)?, connection)
+        Ok(Self::with_factory(factory(connection)?, connection))
     }
 
     /// Also returns a client for HTTP/1. Both share their limits and what they know about the servers.
@@ -126,21 +124,18 @@ impl Http2 {
     /// If the certificates cannot be used.
     pub fn with_http1(connection: &ConnectionSettings) -> Result<(Self, Client), ConnectError> {
         let factory = factory(connection)?;
-        let client = Client::with_factory(&factory, connection)?;
-        Ok((Self::with_factory(factory, connection)?, client))
+        let client = Client::with_factory(&factory, connection);
+        Ok((Self::with_factory(factory, connection), client))
     }
 
-    fn with_factory(
-        factory: ConnectionFactory,
-        connection: &ConnectionSettings,
-    ) -> Result<Self, ConnectError> {
+    fn with_factory(factory: ConnectionFactory, connection: &ConnectionSettings) -> Self {
         let base = || base_builder().http2_prior_knowledge();
         let (reads, changes) = connections(&factory.for_http2(), connection, base, |reads| {
             #[cfg(target_os = "linux")]
             let reads = reads.tcp_user_timeout(UNACKNOWLEDGED);
             reads
-        })?;
-        Ok(Self { reads, changes })
+        });
+        Self { reads, changes }
     }
 }
 
@@ -158,16 +153,16 @@ fn connections(
     connection: &ConnectionSettings,
     base: fn() -> ClientBuilder,
     reads: fn(ClientBuilder) -> ClientBuilder,
-) -> Result<(Connections, Connections), ConnectError> {
+) -> (Connections, Connections) {
     // Shorter than the timeout of the whole call, so that a change that found no connection is known
     // not to have been sent.
     let connect = CONNECT_TIMEOUT.min(connection.change_timeout / 2);
     let reads = move || reads(base().connect_timeout(CONNECT_TIMEOUT));
-    let changes = move || base().connect_timeout(connect).pool_max_idle_per_host(0);
-    Ok((
-        factory.connections(reads, RequestKind::Details)?,
-        factory.connections(changes, RequestKind::Change)?,
-    ))
+    let changes = move || base().connect_timeout(connect);
+    (
+        factory.connections(reads, RequestKind::Details),
+        factory.connections(changes, RequestKind::Change),
+    )
 }
 
 /// Parses the origin of a server: scheme http or https, a host, and nothing after the port.
@@ -266,7 +261,6 @@ fn base_builder() -> ClientBuilder {
         // A frozen peer must block only one connection. With HTTP/2 all calls would share one, and
         // would continue to use it after the peer has recovered.
         .http1_only()
-        .pool_idle_timeout(IDLE_TIMEOUT)
 }
 
 #[cfg(test)]

@@ -35,7 +35,7 @@ pub struct ConnectionSettings {
     /// For OpenBao and Vault, instead of `token`.
     pub token_login: Option<openbao::TokenLogin>,
     /// PEM bundle of certificate authorities, trusted in addition to the system's.
-    pub ca_pem: Option<Vec<u8>>,
+    pub ca_pem: Option<Arc<[u8]>>,
     /// The name that the members' certificates must have, instead of the host of each address.
     pub tls_server_name: Option<String>,
     /// PEM of the certificate chain and its key.
@@ -111,8 +111,6 @@ pub enum ConnectError {
         #[source]
         source: http::TlsError,
     },
-    #[error("cannot create an HTTP client")]
-    Client(#[from] reqwest::Error),
     #[error(transparent)]
     Source(#[from] discovery::SeedError),
     #[error("there is no driver for {kind:?} clusters")]

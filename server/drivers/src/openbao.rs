@@ -27,7 +27,10 @@ mod restore;
 mod seal;
 mod traffic;
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use addresses::ReportedAddresses;
 use async_trait::async_trait;
@@ -63,7 +66,7 @@ pub struct Openbao {
     name: String,
     client: Client,
     token: TokenSource,
-    ca_pem: Option<Vec<u8>>,
+    ca_pem: Option<Arc<[u8]>>,
     tls_server_name: Option<String>,
     read_only: bool,
     token_extension: permissions::Extension,

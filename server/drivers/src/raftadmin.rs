@@ -147,12 +147,7 @@ impl Raftadmin {
     ) -> NodeResponse {
         let left = until.saturating_duration_since(Instant::now());
         let most = self.status_timeout.min(left).max(Duration::from_millis(10));
-        let client = if self.clients.reads.may_stay_open(&url) {
-            &self.clients.reads
-        } else {
-            &self.clients.changes
-        };
-        let probing = |wait| probe_node(client, url.clone(), expected, wait);
+        let probing = |wait| probe_node(&self.clients.reads, url.clone(), expected, wait);
         let mut response = self.timeouts.limit(&url, None, depth, most, probing).await;
         response.add_server_facts(self.clients.reads.server_facts(&url));
         response

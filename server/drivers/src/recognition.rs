@@ -153,7 +153,7 @@ pub async fn recognize(
 
 fn connection(url: &Url, transport: &Transport) -> ConnectionSettings {
     ConnectionSettings {
-        ca_pem: transport.ca_pem.clone(),
+        ca_pem: transport.ca_pem.as_deref().map(Into::into),
         tls_server_name: transport.tls_server_name.clone(),
         client_pem: transport.client_pem.clone(),
         lookups: Lookups {

@@ -5,9 +5,11 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+mod open_files;
 mod slots;
 mod table;
 
+pub use open_files::OpenFiles;
 pub use slots::{Full, Slot, Slots};
 pub use table::*;
 

@@ -43,13 +43,40 @@ pub static MEMBER_REQUESTS: Limit = Limit::new(
     "Further requests wait.",
 );
 
-/// Connections that stay open until the next poll.
+/// Connections that stay open until the next poll, and event streams; fewer if the process cannot open so many files.
 pub static IDLE_CONNECTIONS: Limit = Limit::new(
     "idle-connections",
-    64,
-    "idle connections per cluster",
+    16_384,
+    "idle connections to members",
+    per(Holder::Cluster, 64),
+    "The connection is closed after the poll, so the next poll needs a new one.",
+);
+
+/// Each has connections, and waits up to 1.2 seconds for a silent member.
+pub static POLLS: Limit = Limit::new(
+    "polls",
+    512,
+    "polls at once",
     None,
-    "The connection is closed after the response.",
+    "Further polls wait, except those of clusters that somebody views or changes.",
+);
+
+/// First polls, and those before `polling.interval` has passed: after a failure, or for a list on the screen.
+pub static EXTRA_POLLS: Limit = Limit::new(
+    "extra-polls",
+    100,
+    "additional polls per second",
+    None,
+    "Clusters take turns. Each still gets its regular polls.",
+);
+
+/// A list polls its clusters when it is read, and more often while it is on a screen.
+pub static POLLED_LIST: Limit = Limit::new(
+    "polled-list",
+    500,
+    "clusters that a list polls",
+    None,
+    "The list shows the regular polls.",
 );
 
 /// Members whose event streams are read, each over its own connection.
@@ -205,6 +232,15 @@ pub static OPEN_MAINTENANCE: Limit = Limit::new(
     "The request is rejected until another one has ended.",
 );
 
+/// Many proxies refuse a request of more than a megabyte.
+pub static NOTIFIED_ISSUES: Limit = Limit::new(
+    "notified-issues",
+    500,
+    "issues per request to a webhook or Alertmanager",
+    None,
+    "The notification is sent in several requests.",
+);
+
 /// Events of all clusters and groups in the store, each about 300 bytes.
 pub static ACTIVITY_EVENTS: Limit = Limit::new(
     "activity-events",
@@ -342,6 +378,9 @@ pub static ALL: &[&Limit] = &[
     &MEMBERS,
     &MEMBER_REQUESTS,
     &IDLE_CONNECTIONS,
+    &POLLS,
+    &EXTRA_POLLS,
+    &POLLED_LIST,
     &EVENT_STREAMS,
     &EVENT_BYTES,
     &RESPONSE_BYTES,
@@ -356,6 +395,7 @@ pub static ALL: &[&Limit] = &[
     &SNAPSHOT_SILENCE,
     &WAITING_APPROVALS,
     &OPEN_MAINTENANCE,
+    &NOTIFIED_ISSUES,
     &ACTIVITY_EVENTS,
     &ACTIVITY_STATES,
     &DOWNLOADS,

@@ -1,6 +1,11 @@
 //! `[[clusters]]`: the registered clusters, and how to reach each of them.
 
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, HashMap},
+    net::SocketAddr,
+    sync::Arc,
+    time::Duration,
+};
 
 use quorate_clock::TimeSpan;
 use quorate_control::{ClusterSetup, DefragmentSchedule, PollIntervals, Schedule};
@@ -13,7 +18,8 @@ use quorate_model::{
 use serde::Deserialize;
 
 use super::{
-    KeyErrors, hosts::HostsSection, login, login::LoginSection, megabytes, polling::PollingSection,
+    KeyErrors, authorities, hosts::HostsSection, login, login::LoginSection, megabytes,
+    polling::PollingSection,
 };
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -143,15 +149,6 @@ impl ConfiguredCluster {
         selector.covers(&self.registration.name, &self.registration.tags)
     }
 
-    /// Whether both entries allow changes and have a seed in common.
-    fn competes_with(&self, other: &Self) -> bool {
-        self.seeds_for_changes().any(|seed| {
-            other
-                .seeds_for_changes()
-                .any(|other_seed| other_seed == seed)
-        })
-    }
-
     /// Parsed where possible, so that the spelling of an address does not matter.
     fn seeds_for_changes(&self) -> impl Iterator<Item = Result<Seed, &str>> {
         let registration = &self.registration;
@@ -170,15 +167,17 @@ impl ConfiguredCluster {
     }
 
     /// With an empty file, the system's authorities would be trusted instead.
-    fn authorities(&self, path: &str) -> Result<Vec<u8>, String> {
-        let pem = self.file("ca_file", path)?;
-        if String::from_utf8_lossy(&pem).contains("-----BEGIN CERTIFICATE-----") {
-            return Ok(pem);
-        }
-        Err(format!(
-            "cluster {}: ca_file {path} contains no certificate in PEM format",
-            self.name()
-        ))
+    fn authorities(&self, path: &str) -> Result<Arc<[u8]>, String> {
+        authorities::shared(path, || {
+            let pem = self.file("ca_file", path)?;
+            if String::from_utf8_lossy(&pem).contains("-----BEGIN CERTIFICATE-----") {
+                return Ok(pem);
+            }
+            Err(format!(
+                "cluster {}: ca_file {path} contains no certificate in PEM format",
+                self.name()
+            ))
+        })
     }
 
     fn secret(&self, key: &str, path: Option<&str>) -> Result<Option<Secret>, String> {
@@ -213,18 +212,23 @@ pub fn read(
     errors.check_unique("clusters", names);
     let mut clusters: Vec<ConfiguredCluster> = Vec::new();
     let mut jwt_files = BTreeMap::new();
+    let mut seed_owners: HashMap<Result<Seed, String>, String> = HashMap::new();
     for (index, section) in sections.into_iter().enumerate() {
         let path = format!("clusters[{index}]");
         let Some(cluster) = section.cluster(&path, resolver, polling, errors) else {
             continue;
         };
-        if let Some(other) = clusters.iter().find(|other| cluster.competes_with(other)) {
+        let seeds = cluster.seeds_for_changes();
+        let seeds: Vec<_> = seeds.map(|seed| seed.map_err(str::to_owned)).collect();
+        if let Some(other) = seeds.iter().find_map(|seed| seed_owners.get(seed)) {
             let message = format!(
-                "cluster \"{}\" has one of these seeds too, and changes under two names could cost \
-                 the quorum; remove one entry, or set read_only = true in it",
-                other.name()
+                "cluster \"{other}\" has one of these seeds too, and changes under two names could cost \
+                 the quorum; remove one entry, or set read_only = true in it"
             );
             errors.add(format_args!("{path}.seeds"), message);
+        }
+        for seed in seeds {
+            seed_owners.entry(seed).or_insert(cluster.name().to_owned());
         }
         if let Some(file) = cluster.token_login.as_ref().and_then(login::jwt_file)
             && let Some(other) = jwt_files.insert(file, cluster.name().to_owned())

@@ -271,7 +271,7 @@ impl StandIn {
     pub fn connection(&self, seeds: &[&str]) -> ConnectionSettings {
         ConnectionSettings {
             login: Some(login(ADMINISTRATOR)),
-            ca_pem: Some(self.authority.pem().into_bytes()),
+            ca_pem: Some(self.authority.pem().into_bytes().into()),
             change_timeout: Duration::from_secs(5),
             ..ConnectionSettings::new(
                 "ziti",

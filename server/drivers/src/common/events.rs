@@ -16,8 +16,10 @@ use tokio::{
 };
 use url::Url;
 
+use crate::http::Budget;
+
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
-/// How long to wait before trying again without permission for the events.
+/// How long to wait before trying again without permission for the events, or without a free connection.
 const DENIED_PAUSE: Duration = Duration::from_secs(120);
 
 /// Reads the events of one backend.
@@ -97,6 +99,12 @@ impl<S: EventSource> Drop for Followers<S> {
 }
 
 async fn follow<S: EventSource>(source: S, url: Url, signal: Signal) {
+    let _connection = loop {
+        match Budget::of_process().take_for_events() {
+            Some(slot) => break slot,
+            None => sleep(DENIED_PAUSE).await,
+        }
+    };
     let longer = |pause: Duration| (pause * 2).min(S::LONGEST_PAUSE);
     let mut pause = FIRST_PAUSE;
     loop {

@@ -16,7 +16,7 @@ const SRV: &str = "srv:";
 const CONSUL: &str = "consul:";
 
 /// One entry of `seeds`.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Seed {
     Address(Url),
     Service(Service),
@@ -24,7 +24,7 @@ pub enum Seed {
 }
 
 /// A name with SRV records.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Service {
     text: String,
     /// Without the trailing dot.
@@ -35,7 +35,7 @@ pub struct Service {
 }
 
 /// A service in Consul's catalog.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Catalogue {
     text: String,
     pub(super) base: Url,

@@ -4,11 +4,7 @@
 //! The field numbers are those of the package `etcdserverpb`. The messages are written without a
 //! generator, so that the build does not need protoc. No method that writes or deletes keys is defined.
 
-use std::{
-    collections::HashMap,
-    sync::{Mutex, MutexGuard, PoisonError},
-    time::{Duration, Instant},
-};
+use std::time::Duration;
 
 use bytes::Bytes;
 use prost::Message;
@@ -19,7 +15,7 @@ use url::Url;
 
 use super::etcd_error::EtcdError;
 use crate::http::{
-    Connections, Http2, IDLE_TIMEOUT, RequestError, RequestKind,
+    Connections, Http2, RequestError, RequestKind,
     grpc::{GrpcCall, GrpcFailure},
 };
 
@@ -139,8 +135,6 @@ pub(super) fn call<'a>(
 /// The gRPC connections to one cluster.
 pub(super) struct Api {
     http2: Http2,
-    /// The connection that all reads from an address share, and its last use.
-    open: Mutex<HashMap<Url, (Connections, Instant)>>,
 }
 
 /// Closes the connection to an address when dropped. Behind a load balancer, a connection to a frozen
@@ -153,17 +147,14 @@ struct CloseOnDrop<'a> {
 impl Drop for CloseOnDrop<'_> {
     fn drop(&mut self) {
         if let Some(url) = self.url {
-            self.api.open().remove(url);
+            self.api.http2.reads.close(url);
         }
     }
 }
 
 impl Api {
-    pub fn new(http2: Http2) -> Self {
-        Self {
-            http2,
-            open: Mutex::default(),
-        }
+    pub const fn new(http2: Http2) -> Self {
+        Self { http2 }
     }
 
     /// Each call gets a new connection: if connecting fails, a change was certainly not sent.
@@ -177,7 +168,7 @@ impl Api {
             STATUS => RequestKind::Pulse,
             _ => RequestKind::Details,
         };
-        let connection = self.connection(call.origin).counted_as(kind);
+        let connection = self.http2.reads.counted_as(kind);
         let mut close = CloseOnDrop {
             api: self,
             url: Some(call.origin),
@@ -192,25 +183,6 @@ impl Api {
     /// A read on a connection of its own, so that its failure does not close that of the polls.
     pub async fn read_separately(&self, call: GrpcCall<'_>) -> Result<Bytes, ApiError> {
         Ok(call.send(&self.http2.reads.separate()).await?)
-    }
-
-    fn connection(&self, url: &Url) -> Connections {
-        let reads = &self.http2.reads;
-        if !reads.may_stay_open(url) {
-            return reads.separate();
-        }
-        let mut open = self.open();
-        open.retain(|_, (_, used)| used.elapsed() < IDLE_TIMEOUT);
-        let (connection, used) = open
-            .entry(url.clone())
-            .or_insert_with(|| (reads.separate(), Instant::now()));
-        *used = Instant::now();
-        connection.clone()
-    }
-
-    /// Never hold the lock across an await.
-    fn open(&self) -> MutexGuard<'_, HashMap<Url, (Connections, Instant)>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

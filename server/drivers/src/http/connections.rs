@@ -1,26 +1,22 @@
-//! The connections to one cluster: limits concurrent requests and idle connections, and refuses
+//! The connections to one cluster: limits concurrent requests, and refuses
 //! addresses that the cluster must not lead to.
 //!
 //! A [`Call`] is one request and its response, limited in time and size.
 
 use std::{
-    collections::HashMap,
     io::ErrorKind,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use bytes::Bytes;
 use futures::future::join_all;
-use quorate_limits::{
-    IDLE_CONNECTIONS, LARGE_RESPONSES, MEMBER_REQUESTS, RESPONSE_BYTES, RESPONSE_HEADER_BYTES,
-};
+use quorate_limits::{LARGE_RESPONSES, MEMBER_REQUESTS, RESPONSE_BYTES, RESPONSE_HEADER_BYTES};
 use quorate_model::{PortState, Secret, Timestamp};
 use reqwest::{
     ClientBuilder, Method, Request, Response, StatusCode,
     header::{
-        AUTHORIZATION, CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName,
-        HeaderValue, LOCATION,
+        AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, LOCATION,
     },
 };
 use rustls::{
@@ -41,6 +37,7 @@ use super::{
     address_policy::{AddressPolicy, CheckedResolver, NotAllowed},
     error::{RequestError, chain},
     handshake::{allowed_addresses, connect, read_certificate_at},
+    pool::{Budget, Pool, Turn},
     rate_limits::RateLimits,
     servers::{KnownServers, ServerFacts, TlsSession, certificate_end},
     socket_url, tls,
@@ -49,11 +46,6 @@ use super::{
 use crate::{
     ConnectionSettings, common::wire_text::reported_members, discovery::names::HostResolver,
 };
-
-/// How long a connection may be idle before it is closed.
-pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
-/// A poll sends up to this many requests to a member at once.
-pub(super) const IDLE_PER_MEMBER: usize = 4;
 
 /// What a request is for, as a label of the metric that counts them.
 #[derive(Clone, Copy, Debug)]
@@ -82,8 +74,6 @@ struct ClusterConnections {
     policy: Arc<AddressPolicy>,
     requests: Semaphore,
     large_responses: Semaphore,
-    /// Members with idle connections, and when each was last called.
-    idle: Mutex<HashMap<String, Instant>>,
     servers: KnownServers,
     rate_limits: RateLimits,
     /// The end of Quorate's own client certificate.
@@ -96,6 +86,7 @@ pub(super) struct ConnectionFactory {
     cluster: Arc<ClusterConnections>,
     tls: ClientConfig,
     names: Option<HostResolver>,
+    is_http2: bool,
 }
 
 impl ConnectionFactory {
@@ -110,86 +101,60 @@ impl ConnectionFactory {
                 policy: Arc::new(AddressPolicy::new(connection)),
                 requests: Semaphore::new(MEMBER_REQUESTS.most_usize()),
                 large_responses: Semaphore::new(LARGE_RESPONSES.most_usize()),
-                idle: Mutex::default(),
                 servers: KnownServers::default(),
                 rate_limits: RateLimits::default(),
                 client_certificate_expires: client_certificate_end(connection),
             }),
             tls: tls::client_config(connection, "http/1.1")?,
             names: connection.lookups.resolver.and_then(HostResolver::by),
+            is_http2: false,
         })
     }
 
     pub fn for_http2(mut self) -> Self {
         self.tls.alpn_protocols = vec![b"h2".to_vec()];
+        self.is_http2 = true;
         self
     }
 
-    /// Connections for requests of one kind.
-    ///
-    /// # Errors
-    /// If the system does not allow the settings of `builder`.
+    /// Connections for requests of one kind. Those for changes are never reused.
     pub fn connections(
         &self,
         builder: impl Fn() -> ClientBuilder + Send + Sync + 'static,
         kind: RequestKind,
-    ) -> Result<Connections, reqwest::Error> {
-        let factory = self.clone();
-        let build = move || factory.build_clients(&builder);
-        Ok(Connections {
-            clients: build()?,
-            new_clients: NewClients(Arc::new(build)),
+    ) -> Connections {
+        let are_reads = !matches!(kind, RequestKind::Change);
+        let pool = || Pool::new(&self.cluster.name, Budget::of_process(), self.is_http2);
+        let tls = self.tls.clone();
+        let builder = move || builder().tls_backend_preconfigured(tls.clone());
+        Connections {
+            pool: are_reads.then(|| Arc::new(pool())),
+            settings: ClientSettings(Arc::new(builder)),
             cluster: Arc::clone(&self.cluster),
             names: self.names.clone(),
-            are_limited: !matches!(kind, RequestKind::Change),
+            are_limited: are_reads,
             is_429_a_rate_limit: true,
             kind,
-        })
-    }
-
-    fn build_clients(
-        &self,
-        builder: &impl Fn() -> ClientBuilder,
-    ) -> Result<Clients, reqwest::Error> {
-        let builder = || builder().tls_backend_preconfigured(self.tls.clone());
-        let configured = match &self.names {
-            Some(names) => builder().dns_resolver(names.clone()),
-            None => builder(),
-        };
-        let reported = builder().dns_resolver(CheckedResolver {
-            names: self.names.clone(),
-            policy: Arc::clone(&self.cluster.policy),
-        });
-        Ok(Clients {
-            configured: configured.build()?,
-            reported: reported.build()?,
-        })
+        }
     }
 }
 
-#[derive(Clone, Debug)]
-struct Clients {
-    /// For addresses from the configuration.
-    configured: reqwest::Client,
-    /// For all others, which members have reported.
-    reported: reqwest::Client,
-}
-
-/// Creates clients without any connection. Servers show their certificate only at the beginning of one.
+/// Everything about a new connection, except how its host name is resolved.
 #[derive(Clone)]
-struct NewClients(Arc<dyn Fn() -> Result<Clients, reqwest::Error> + Send + Sync>);
+struct ClientSettings(Arc<dyn Fn() -> ClientBuilder + Send + Sync>);
 
-impl std::fmt::Debug for NewClients {
+impl std::fmt::Debug for ClientSettings {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("NewClients")
+        f.write_str("ClientSettings")
     }
 }
 
 /// Connections to one cluster for one purpose. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct Connections {
-    clients: Clients,
-    new_clients: NewClients,
+    /// `None` if each request gets a new connection.
+    pool: Option<Arc<Pool>>,
+    settings: ClientSettings,
     cluster: Arc<ClusterConnections>,
     names: Option<HostResolver>,
     /// Whether requests wait for a free slot, and pause after a rate limit. Changes never do.
@@ -230,15 +195,19 @@ impl Connections {
         self.cluster.rate_limits.pause(url, headers, Instant::now());
     }
 
-    /// The same settings and limits, with connections of their own. They close when the last clone is
-    /// dropped.
+    /// The same settings and limits, with a new connection for each request.
     pub(crate) fn separate(&self) -> Self {
-        let mut connections = self.clone();
-        // The same settings were accepted before.
-        if let Ok(clients) = (self.new_clients.0)() {
-            connections.clients = clients;
+        Self {
+            pool: None,
+            ..self.clone()
         }
-        connections
+    }
+
+    /// The next request to `url` gets a new connection.
+    pub(crate) fn close(&self, url: &Url) {
+        if let Some(pool) = &self.pool {
+            pool.close(&address_of(url));
+        }
     }
 
     /// Sends a request and waits for the headers of the response. Records what that reveals about the
@@ -250,7 +219,7 @@ impl Connections {
     /// status 429.
     pub(crate) async fn send(
         &self,
-        request: Request,
+        mut request: Request,
         wait: Duration,
         describe: fn(&reqwest::Error, Duration) -> RequestError,
     ) -> Result<Response, RequestError> {
@@ -266,38 +235,40 @@ impl Connections {
             let allowed = self.cluster.policy.check_literal(request.url());
             allowed.map_err(|NotAllowed(address)| RequestError::NotAllowed(address))?;
         }
-        let client = |clients: &Clients| {
-            if is_configured {
-                clients.configured.clone()
-            } else {
-                clients.reported.clone()
-            }
+        let builder = || match &self.names {
+            _ if !is_configured => (self.settings.0)().dns_resolver(self.resolver()),
+            Some(names) => (self.settings.0)().dns_resolver(names.clone()),
+            None => (self.settings.0)(),
         };
+        let describe = |error| describe(&error, wait);
         let origin = address_of(request.url());
-        let servers = &self.cluster.servers;
         if self.are_limited
-            && servers.is_certificate_check_due(&origin)
+            && self.cluster.servers.is_certificate_check_due(&origin)
             && let Some(copy) = request.try_clone()
-            && let Ok(clients) = (self.new_clients.0)()
         {
-            let response = self
-                .execute(&client(&clients), copy, &origin, TlsSession::New)
-                .await;
+            let turn = Turn::alone(builder()).map_err(describe)?;
+            let response = self.execute(turn, copy, &origin, TlsSession::New).await;
             // Existing connections may still work, for example if the certificate has expired.
             if !matches!(&response, Err(error) if error.is_connect()) {
-                return response.map_err(|error| describe(&error, wait));
+                return response.map_err(describe);
             }
         }
-        let client = client(&self.clients);
-        let response = self
-            .execute(&client, request, &origin, TlsSession::MayBeReused)
-            .await;
-        response.map_err(|error| describe(&error, wait))
+        let began = Instant::now();
+        let turn = match &self.pool {
+            Some(pool) => pool.turn(&origin, wait / 4, builder).await,
+            None => Turn::alone(builder()),
+        };
+        let turn = turn.map_err(describe)?;
+        if let Some(left) = request.timeout_mut() {
+            *left = left.saturating_sub(began.elapsed());
+        }
+        let response = self.execute(turn, request, &origin, TlsSession::MayBeReused);
+        response.await.map_err(describe)
     }
 
     async fn execute(
         &self,
-        client: &reqwest::Client,
+        turn: Turn,
         request: Request,
         origin: &str,
         session: TlsSession,
@@ -307,10 +278,12 @@ impl Connections {
         metrics::counter!("quorate_backend_requests_total", "cluster" => cluster, "kind" => kind)
             .increment(1);
         let began = Instant::now();
-        let result = client.execute(request).await;
+        let mut result = turn.client.execute(request).await;
         let servers = &self.cluster.servers;
-        match &result {
+        match &mut result {
             Ok(response) => {
+                // The connection is in use until the body has been read.
+                response.extensions_mut().insert(Arc::new(turn));
                 self.cluster.policy.answered(response.remote_addr());
                 servers.answered(origin, response, began.elapsed(), session);
                 let is_limited = response.status() == StatusCode::TOO_MANY_REQUESTS;
@@ -422,23 +395,6 @@ impl Connections {
     /// Permission to read a response beyond the usual size. Frozen members never get this far.
     pub(super) async fn acquire_large_response(&self) -> Option<SemaphorePermit<'_>> {
         self.cluster.large_responses.acquire().await.ok()
-    }
-
-    /// Whether the connection to `url` may stay open after the response.
-    pub(crate) fn may_stay_open(&self, url: &Url) -> bool {
-        let members = IDLE_CONNECTIONS.most_usize() / IDLE_PER_MEMBER;
-        let now = Instant::now();
-        let idle = self.cluster.idle.lock();
-        let mut idle = idle.unwrap_or_else(PoisonError::into_inner);
-        idle.retain(|_, called| now.saturating_duration_since(*called) < IDLE_TIMEOUT);
-        let origin = url.origin().ascii_serialization();
-        let stays = idle.len() < members || idle.contains_key(&origin);
-        if stays {
-            idle.insert(origin, now);
-        } else {
-            IDLE_CONNECTIONS.count_reached();
-        }
-        stays
     }
 }
 
@@ -596,10 +552,6 @@ impl Call {
         let limit = self.limit;
         let connections = self.connections.clone();
         let began = Instant::now();
-        if !connections.may_stay_open(&self.url) {
-            let close = HeaderValue::from_static("close");
-            self.headers.insert(CONNECTION, close);
-        }
         let response = self.start(Some(wait)).await?;
         // Take the slot only now, so that members that do not answer do not block others.
         let _slot = connections
@@ -652,11 +604,13 @@ impl Call {
 
     /// A response whose headers have arrived, if it has an expected status.
     async fn start_expecting(
-        self,
+        mut self,
         is_expected: fn(&StatusCode) -> bool,
     ) -> Result<reqwest::Response, RequestError> {
         let wait = self.wait;
         let limit = self.limit;
+        // A stream would keep the polls from using its connection.
+        self.connections = self.connections.separate();
         let connections = self.connections.clone();
         let response = limited(wait, self.start(None)).await?;
         let status = response.status();

@@ -21,8 +21,8 @@ const MAX_SERVERS: usize = 512;
 const MEASUREMENTS: usize = 3;
 /// The calls of one poll count as one measurement.
 const MEASURE_EVERY: Duration = Duration::from_millis(400);
-/// How often a new TLS session shows the current certificate. Existing sessions have that of their
-/// beginning.
+/// The longest time until a new TLS session shows the current certificate. Existing sessions have that of
+/// their beginning.
 const CHECK_CERTIFICATE_EVERY: Duration = Duration::from_secs(3_600);
 /// The same for a certificate that ends soon and may be renewed any moment.
 const CHECK_ENDING_EVERY: Duration = Duration::from_secs(10);
@@ -55,6 +55,8 @@ struct KnownServer {
     certificate_expires: Option<Timestamp>,
     /// The last time that a new session was begun to see the certificate.
     certificate_checked: Instant,
+    /// Differs between servers, or a whole fleet would have its handshakes at the same time.
+    check_every: Duration,
     /// The newest measurements of its clock, oldest first.
     clock_offsets_ms: Vec<(Instant, i64)>,
 }
@@ -86,11 +88,10 @@ impl KnownServers {
     ) {
         let shown = response.extensions().get::<reqwest::tls::TlsInfo>();
         let certificate = shown.and_then(reqwest::tls::TlsInfo::peer_certificate);
-        let expires = certificate.and_then(certificate_end);
         let offset = clock_offset(response.headers(), quorate_clock::now(), elapsed);
         self.update(origin, |server| {
             if session == TlsSession::New || server.certificate_expires.is_none() {
-                server.certificate_expires = expires;
+                server.certificate_expires = certificate.and_then(certificate_end);
             }
             if let Some(offset) = offset {
                 server.add_clock_offset(offset);
@@ -125,7 +126,7 @@ impl KnownServers {
         let period = if ends_soon(expires) {
             CHECK_ENDING_EVERY
         } else {
-            CHECK_CERTIFICATE_EVERY
+            server.check_every
         };
         let due = server.certificate_checked.elapsed() >= period;
         if due {
@@ -143,12 +144,15 @@ impl KnownServers {
                 servers.remove(&oldest);
             }
         }
-        let server = servers.entry(origin.to_owned()).or_insert(KnownServer {
-            called: now,
-            certificate_expires: None,
-            certificate_checked: now,
-            clock_offsets_ms: Vec::new(),
-        });
+        let server = servers
+            .entry(origin.to_owned())
+            .or_insert_with(|| KnownServer {
+                called: now,
+                certificate_expires: None,
+                certificate_checked: now,
+                check_every: CHECK_CERTIFICATE_EVERY.mul_f64(rand::random_range(0.75..1.0)),
+                clock_offsets_ms: Vec::new(),
+            });
         server.called = now;
         change(server);
     }

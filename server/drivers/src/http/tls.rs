@@ -1,8 +1,12 @@
 //! The TLS settings of all connections to one cluster. They need little memory, because there may be
-//! hundreds of clusters: all share the system's certificate authorities, and none stores sessions.
+//! thousands of clusters: those with the same certificate authorities share them, and none stores sessions.
 
-use std::sync::{Arc, LazyLock};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, LazyLock, Weak},
+};
 
+use parking_lot::Mutex;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
     client::{
@@ -15,6 +19,7 @@ use rustls::{
         pem::PemObject,
     },
 };
+use sha2::{Digest as _, Sha256};
 
 use crate::ConnectionSettings;
 
@@ -84,22 +89,34 @@ fn verifier(
     system: Option<Verifier>,
     name: Option<ServerName<'static>>,
 ) -> Result<Option<Verifier>, TlsError> {
+    let (own, system) = match authorities(ca_pem)? {
+        Some(own) => (Some(own), system),
+        None => (system, None),
+    };
+    Ok(own.map(|own| -> Verifier { Arc::new(OwnOrSystem { own, system, name }) }))
+}
+
+/// Trusts only the authorities in `ca_pem`; `None` if it has none.
+fn authorities(ca_pem: &[u8]) -> Result<Option<Verifier>, TlsError> {
+    static IN_USE: Mutex<BTreeMap<[u8; 32], Weak<WebPkiServerVerifier>>> =
+        Mutex::new(BTreeMap::new());
+    let digest = Sha256::digest(ca_pem).into();
+    let mut in_use = IN_USE.lock();
+    if let Some(shared) = in_use.get(&digest).and_then(Weak::upgrade) {
+        return Ok(Some(shared));
+    }
     let mut authorities = RootCertStore::empty();
     for certificate in CertificateDer::pem_slice_iter(ca_pem) {
         authorities.add(certificate?)?;
     }
     if authorities.is_empty() {
-        return Ok(system.map(|own| -> Verifier {
-            Arc::new(OwnOrSystem {
-                own,
-                system: None,
-                name,
-            })
-        }));
+        return Ok(None);
     }
     let provider = Arc::clone(&PROVIDER);
-    let own = WebPkiServerVerifier::builder_with_provider(authorities.into(), provider).build()?;
-    Ok(Some(Arc::new(OwnOrSystem { own, system, name })))
+    let new = WebPkiServerVerifier::builder_with_provider(authorities.into(), provider).build()?;
+    in_use.retain(|_, shared| shared.strong_count() > 0);
+    in_use.insert(digest, Arc::downgrade(&new));
+    Ok(Some(new))
 }
 
 /// Verifies with the cluster's own authorities, and with the system's if the former did not issue the

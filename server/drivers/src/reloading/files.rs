@@ -127,7 +127,6 @@ fn has_same_secrets(one: &ConnectionSettings, other: &ConnectionSettings) -> boo
                 .map(|login| reveal(&login.password)),
             connection.client_pem.as_ref().map(reveal),
             connection.lookups.consul_token.as_ref().map(reveal),
-            connection.ca_pem.clone(),
         )
     };
     let user = |connection: &ConnectionSettings| {
@@ -136,8 +135,14 @@ fn has_same_secrets(one: &ConnectionSettings, other: &ConnectionSettings) -> boo
             .as_ref()
             .map(|login| login.username.clone())
     };
+    // Clusters share large bundles, so the content is compared only if it was read again.
+    let has_same_authorities = match (&one.ca_pem, &other.ca_pem) {
+        (Some(one), Some(other)) => Arc::ptr_eq(one, other) || one == other,
+        (one, other) => one == other,
+    };
     secrets(one) == secrets(other)
         && user(one) == user(other)
+        && has_same_authorities
         && one.token_login == other.token_login
         && one.tls_server_name == other.tls_server_name
 }

@@ -209,7 +209,7 @@ async fn rejects_certificate_of_unknown_authority() {
 async fn rejects_certificate_for_another_name() {
     let server = TlsServer::start(&pem("elsewhere.pem"), &pem("elsewhere.key"), None);
     let mut connection = connection(&server.address);
-    connection.ca_pem = Some(pem("ca.pem"));
+    connection.ca_pem = Some(pem("ca.pem").into());
     let (observation, lines) = poll_and_check(connection).await;
     let Answer::InvalidResponse(why) = &observation.nodes[0].answer else {
         panic!("{observation:?}")
@@ -222,7 +222,7 @@ async fn rejects_certificate_for_another_name() {
 async fn uses_private_authority_and_client_certificate() {
     let server = TlsServer::start(&pem("here.pem"), &pem("here.key"), Some(&pem("ca.pem")));
     let mut with_certificate = connection(&server.address);
-    with_certificate.ca_pem = Some(pem("ca.pem"));
+    with_certificate.ca_pem = Some(pem("ca.pem").into());
     let mut without_certificate = with_certificate.clone();
     with_certificate.client_pem = Some(Secret::new(
         String::from_utf8(pem("console-identity.pem")).unwrap(),

@@ -244,7 +244,7 @@ async fn trusts_consul_by_cluster_authorities() {
         consul.received_headers().is_empty(),
         "the token was sent to an unknown server"
     );
-    reached.ca_pem = Some(std::fs::read(tls_file("ca.pem")).unwrap());
+    reached.ca_pem = Some(std::fs::read(tls_file("ca.pem")).unwrap().into());
     let lines = connect(reached)
         .unwrap()
         .diagnose(&PollContext::default())

@@ -15,8 +15,7 @@ use std::{
 
 use axum::extract::Request;
 use parking_lot::Mutex;
-use quorate_limits::CONNECTIONS;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use quorate_limits::{CONNECTIONS, OpenFiles};
 use tokio_util::sync::CancellationToken;
 
 use crate::{http::guards::peer::Peer, identity::TrustedProxies};
@@ -68,15 +67,11 @@ pub struct Admitted {
 }
 
 impl OpenConnections {
-    /// Raises this process's limit of open files as far as the system allows. Half of them are for
-    /// connections; databases, keys, snapshots and connections to members need the rest.
+    /// As many as the limit of open files allows.
     #[must_use]
     pub fn within_open_files(proxies: Vec<TrustedProxies>) -> Self {
-        let files = raise_open_files();
-        let files = files.map_or(usize::MAX, |files| {
-            usize::try_from(files).unwrap_or(usize::MAX)
-        });
-        let max = CONNECTIONS.most_usize().min(files / 2);
+        let allowed @ OpenFiles(files) = OpenFiles::allowed();
+        let max = usize::try_from(allowed.for_clients()).unwrap_or(usize::MAX);
         if max < CONNECTIONS.most_usize() {
             tracing::warn!(
                 "limited to {max} connections at once, because this process can open {files} files; to allow more, raise the limit (LimitNOFILE in systemd)"
@@ -217,21 +212,6 @@ impl Drop for OpenRequest {
     fn drop(&mut self) {
         self.0.0.requests.fetch_sub(1, Ordering::Relaxed);
     }
-}
-
-/// Raises the soft limit of open files and returns the limit in force; `None` if there is none.
-fn raise_open_files() -> Option<u64> {
-    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    if current != maximum {
-        let raised = Rlimit {
-            current: maximum,
-            maximum,
-        };
-        if let Err(error) = setrlimit(Resource::Nofile, raised) {
-            tracing::warn!("cannot raise the limit of open files: {error}");
-        }
-    }
-    getrlimit(Resource::Nofile).current
 }
 
 #[cfg(test)]

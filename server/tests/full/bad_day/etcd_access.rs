@@ -180,7 +180,7 @@ async fn etcd_user_by_certificate_name_needs_no_password() {
     let mut cluster = etcd::start(shape).await;
     cluster.enable_authentication(PASSWORD, PASSWORD).await;
     let as_user = |name: &str| ConnectionSettings {
-        ca_pem: Some(authority.clone().into_bytes()),
+        ca_pem: Some(authority.clone().into_bytes().into()),
         client_pem: Some(Secret::new(issue(&issuer, Some(name), &file(name)))),
         ..connection_to(&cluster)
     };

@@ -35,7 +35,7 @@ fn driver(plane: &ControlPlane) -> Arc<dyn Driver> {
         .iter()
         .map(|machine| machine.client.clone());
     connect(ConnectionSettings {
-        ca_pem: Some(plane.authority_pem().into_bytes()),
+        ca_pem: Some(plane.authority_pem().into_bytes().into()),
         client_pem: Some(Secret::new(plane.client_pem())),
         change_timeout: Duration::from_secs(20),
         ..connection(Kind::Etcd, seeds.collect())

@@ -168,7 +168,7 @@ impl Subject for Etcd {
             password: Secret::new(PASSWORD),
         });
         let connection = ConnectionSettings {
-            ca_pem: authority.map(String::into_bytes),
+            ca_pem: authority.map(|pem| pem.into_bytes().into()),
             login,
             ..watching::connection(Kind::Etcd, seeds)
         };

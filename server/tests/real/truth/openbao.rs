@@ -145,7 +145,7 @@ impl Subject for Openbao {
         let authority = self.certificates.as_ref().map(Certificates::authority);
         let connection = ConnectionSettings {
             token: Some(Secret::new(&self.cluster.operator)),
-            ca_pem: authority.map(String::into_bytes),
+            ca_pem: authority.map(|pem| pem.into_bytes().into()),
             ..watching::connection(self.kind(), seeds)
         };
         quorate_drivers::connect(connection).unwrap()

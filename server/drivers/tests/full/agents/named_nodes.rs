@@ -86,7 +86,7 @@ impl NamedNodes {
         let seeds = NAMES.map(Self::origin).to_vec();
         let mut connection = ConnectionSettings {
             token: Some(Secret::new(TOKEN)),
-            ca_pem: Some(self.authority.clone().into_bytes()),
+            ca_pem: Some(self.authority.clone().into_bytes().into()),
             change_timeout: Duration::from_secs(10),
             ..ConnectionSettings::new("named", Kind::Agent, seeds)
         };

@@ -240,7 +240,7 @@ async fn uses_certificates_and_names_wrong_ones() {
     };
     let cluster = etcd::start(shape).await;
     let trusting = ConnectionSettings {
-        ca_pem: Some(pair.authority.clone().into_bytes()),
+        ca_pem: Some(pair.authority.clone().into_bytes().into()),
         ..connection(vec![cluster.node("n1").client.clone()])
     };
     let valid = ConnectionSettings {

@@ -94,7 +94,7 @@ async fn setting_etcd_tls() {
     let signed = Signed::new();
     let cluster = etcd::start(signed.shape(ClientCertificates::Ignored)).await;
     let connection = ConnectionSettings {
-        ca_pem: Some(signed.authority.clone().into_bytes()),
+        ca_pem: Some(signed.authority.clone().into_bytes().into()),
         ..connection(&cluster)
     };
     Operator::new(connection).cluster.assert_no_issues().await;
@@ -105,7 +105,7 @@ async fn setting_etcd_client_certificates() {
     let signed = Signed::new();
     let cluster = etcd::start(signed.shape(ClientCertificates::Required)).await;
     let connection = ConnectionSettings {
-        ca_pem: Some(signed.authority.clone().into_bytes()),
+        ca_pem: Some(signed.authority.clone().into_bytes().into()),
         client_pem: Some(Secret::new(signed.identity())),
         ..connection(&cluster)
     };

@@ -93,7 +93,7 @@ async fn assert_causes_on_tls_member(version: Version) {
     let tls = signed(&[ServerAuth, ClientAuth], &host);
     let member = member(version, host, Some(&tls));
     let seed = |scheme: &str, port: u16| ConnectionSettings {
-        ca_pem: Some(tls.authority.clone().into_bytes()),
+        ca_pem: Some(tls.authority.clone().into_bytes().into()),
         ..connection(vec![format!("{scheme}://{}:{port}", member.host)])
     };
     until_ready(&seed("https", 2379)).await;

@@ -49,7 +49,7 @@ fn connection(kind: Kind, seed: String) -> ConnectionSettings {
 
 fn connection_to(hostile: &HostileMember) -> ConnectionSettings {
     ConnectionSettings {
-        ca_pem: hostile.authority.clone(),
+        ca_pem: hostile.authority.clone().map(Into::into),
         ..connection(hostile.kind, hostile.seed())
     }
 }

@@ -265,7 +265,7 @@ async fn setting_openbao_tls() {
     let first = serde_json::to_string(&view.issues[0]).unwrap();
     assert!(first.contains("signed by an unknown authority"), "{first}");
     let trusting = ConnectionSettings {
-        ca_pem: Some(std::fs::read(&files.authority).unwrap()),
+        ca_pem: Some(std::fs::read(&files.authority).unwrap().into()),
         ..connection(&cluster)
     };
     watched.connect(connect(trusting).unwrap());

@@ -39,7 +39,7 @@ async fn real_tls_node_needs_right_certificates() {
     ]);
     let admin = &nodes.running["a"].admin;
     let good = || ConnectionSettings {
-        ca_pem: Some(pem("ca.pem")),
+        ca_pem: Some(pem("ca.pem").into()),
         client_pem: Some(Secret::new(
             String::from_utf8(pem("console-identity.pem")).unwrap(),
         )),

@@ -50,7 +50,7 @@ async fn replaces_plain_http_by_tls() {
     let tls = Relay::by_tls(cluster.nodes[&1].address).await;
     let seed = format!("https://127.0.0.1:{}", tls.port);
     let mut secure = connection(&[seed], Lookups::default());
-    secure.ca_pem = Some(std::fs::read(tls_file("ca.pem")).unwrap());
+    secure.ca_pem = Some(std::fs::read(tls_file("ca.pem")).unwrap().into());
     let member = connect(secure).unwrap();
     observe_until(&member, "the member answers by TLS", |observation| {
         answering(observation) == ["node-1"] && !is_plain(observation)

@@ -121,7 +121,7 @@ async fn reports_two_networks_behind_seeds() {
     let mut both = ours.connection(&["n1", "n2"]);
     both.seeds.push(theirs.url("n3"));
     let authorities = [ours.authority.pem(), theirs.authority.pem()].concat();
-    both.ca_pem = Some(authorities.into_bytes());
+    both.ca_pem = Some(authorities.into_bytes().into());
     let driver = connect(both).unwrap();
     driver.observe(DEADLINE).await;
     let observation = driver.observe(DEADLINE).await;

@@ -79,7 +79,7 @@ async fn check_names_wrong_certificates() {
     let cluster = StandIn::start(Shape::default()).await;
     let other = StandIn::start(Shape::default()).await;
     let mut connection = cluster.connection(&["n1"]);
-    connection.ca_pem = Some(other.authority.pem().into_bytes());
+    connection.ca_pem = Some(other.authority.pem().into_bytes().into());
     expect_one_problem(connection, "certificate-not-trusted").await;
     let mut connection = cluster.connection(&["n1"]);
     connection.login = None;

@@ -184,7 +184,7 @@ async fn cause_http_seed_of_etcd_with_tls() {
     let cluster = etcd::start(signed.shape(ClientCertificates::Ignored)).await;
     let seeds = |scheme: &str| ConnectionSettings {
         seeds: vec![cluster.node("n1").client.replace("https", scheme)],
-        ca_pem: Some(signed.authority.clone().into_bytes()),
+        ca_pem: Some(signed.authority.clone().into_bytes().into()),
         ..connection(&cluster)
     };
     assert_wrong_seed(seeds("http"), "use https://").await;
@@ -198,7 +198,7 @@ async fn d1_cause_expired_etcd_certificate() {
     signed.renew(Some(Duration::from_secs(2 * 24 * 3_600 + 600)));
     let cluster = etcd::start(signed.shape(ClientCertificates::Ignored)).await;
     let mut operator = Operator::new(ConnectionSettings {
-        ca_pem: Some(signed.authority.clone().into_bytes()),
+        ca_pem: Some(signed.authority.clone().into_bytes().into()),
         ..connection(&cluster)
     });
     let ends = operator.first_issue(IssueCode::CertificateExpires).await;
