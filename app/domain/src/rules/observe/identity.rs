@@ -104,13 +104,15 @@ impl ClusterIdentity {
 #[derive(Debug, Default)]
 pub struct KnownIdentities {
     newest: BTreeMap<ClusterName, ClusterIdentity>,
+    /// The names by the Raft addresses of their members, so that a poll is not compared with all clusters.
+    by_address: BTreeMap<String, BTreeSet<ClusterName>>,
     /// Pairs that resemble each other and have different logs, in both orders.
     different: BTreeSet<(ClusterName, ClusterName)>,
 }
 
 impl KnownIdentities {
     pub fn record(&mut self, name: &ClusterName, mut identity: ClusterIdentity) {
-        let previous = self.newest.remove(name);
+        let previous = self.remove(name);
         // After a restore, the polls from before it prove no difference.
         if previous
             .as_ref()
@@ -119,11 +121,16 @@ impl KnownIdentities {
             self.different
                 .retain(|(one, other)| one != name && other != name);
         }
-        for (other, known) in &self.newest {
-            if identity.resembles(known) && identity.is_behind(known) {
-                self.different.insert((name.clone(), other.clone()));
-                self.different.insert((other.clone(), name.clone()));
-            }
+        let mut clones = self.resembling(&identity);
+        clones.retain(|_, known| identity.is_behind(known));
+        let clones: Vec<ClusterName> = clones.into_keys().cloned().collect();
+        for other in clones {
+            self.different.insert((name.clone(), other.clone()));
+            self.different.insert((other, name.clone()));
+        }
+        for (_, address) in &identity.members {
+            let names = self.by_address.entry(address.clone()).or_default();
+            names.insert(name.clone());
         }
         identity.index = identity
             .index
@@ -132,9 +139,32 @@ impl KnownIdentities {
     }
 
     pub fn forget(&mut self, name: &ClusterName) {
-        self.newest.remove(name);
+        self.remove(name);
         self.different
             .retain(|(one, other)| one != name && other != name);
+    }
+
+    fn remove(&mut self, name: &ClusterName) -> Option<ClusterIdentity> {
+        let identity = self.newest.remove(name)?;
+        for (_, address) in &identity.members {
+            if let Some(names) = self.by_address.get_mut(address)
+                && names.remove(name)
+                && names.is_empty()
+            {
+                self.by_address.remove(address);
+            }
+        }
+        Some(identity)
+    }
+
+    fn resembling(&self, identity: &ClusterIdentity) -> BTreeMap<&ClusterName, &ClusterIdentity> {
+        let addresses = identity.members.iter().map(|(_, address)| address);
+        let names = addresses.filter_map(|address| self.by_address.get(address));
+        names
+            .flatten()
+            .filter_map(|name| self.newest.get_key_value(name))
+            .filter(|(_, known)| identity.resembles(known))
+            .collect()
     }
 
     /// The other names of the cluster with this name.
@@ -143,16 +173,12 @@ impl KnownIdentities {
         let Some(own) = self.newest.get(name) else {
             return Vec::new();
         };
-        let mut names = Vec::new();
-        for (other, known) in &self.newest {
-            if other != name
-                && own.resembles(known)
-                && !self.different.contains(&(name.clone(), other.clone()))
-            {
-                names.push(other.clone());
-            }
-        }
-        names
+        let others = self.resembling(own).into_keys().cloned();
+        others
+            .filter(|other| {
+                other != name && !self.different.contains(&(name.clone(), other.clone()))
+            })
+            .collect()
     }
 }
 
