@@ -37,6 +37,9 @@ const STARTUP: Duration = Duration::from_secs(60);
 /// First pause after a failed delivery; it doubles up to the maximum.
 const RETRY_FIRST: Duration = Duration::from_secs(2);
 const RETRY_MAX: Duration = Duration::from_secs(60);
+/// The pause after a notification grows with its issues, so that an outage of many clusters is a few messages.
+const PAUSE_PER_ISSUE: Duration = Duration::from_millis(200);
+const PAUSE_MAX: Duration = Duration::from_secs(20);
 /// How long a stop waits for a delivery in progress. It is repeated after the next start.
 const STOP_WAIT: Duration = Duration::from_secs(2);
 
@@ -271,14 +274,11 @@ impl Delivery {
             let is_monitored = |name: &ClusterName| monitored.contains(name);
             self.state.end_unmonitored(is_monitored, now);
             let severity = self.receiver.settings().severity;
-            let visible = self.visible(&current);
-            let visible = self.hosts.merge(
-                visible,
-                &current.hosts,
-                &self.state.open(),
-                is_monitored,
-                now,
-            );
+            let open = self.state.open();
+            let visible = self.visible(&current, &open);
+            let visible = self
+                .hosts
+                .merge(visible, &current.hosts, &open, is_monitored, now);
             self.state
                 .update(&visible, severity, current.is_complete, now);
             if Instant::now() >= self.next_attempt
@@ -309,20 +309,27 @@ impl Delivery {
     }
 
     /// The issues that the receiver may see, without those about itself.
-    fn visible(&self, current: &CurrentIssues) -> Vec<receiver_state::Located> {
+    fn visible(
+        &self,
+        current: &CurrentIssues,
+        open: &[NotifiedIssue],
+    ) -> Vec<receiver_state::Located> {
         let settings = self.receiver.settings();
         let own_failure = text::notification_fails(&settings.name);
         let clusters = current.of_clusters.iter();
-        let open = self.state.open();
+        let mut known: BTreeMap<Option<&ClusterName>, Vec<&Issue>> = BTreeMap::new();
+        for notified in open {
+            let of_cluster = known.entry(notified.cluster.as_ref()).or_default();
+            of_cluster.push(&notified.issue);
+        }
         let clusters =
             clusters.filter(|cluster| settings.selector.covers(&cluster.name, &cluster.tags));
         let of_clusters = clusters.flat_map(|cluster| {
-            let known = open
-                .iter()
-                .filter(|notified| notified.cluster.as_ref() == Some(&cluster.name));
-            let known: Vec<&Issue> = known.map(|notified| &notified.issue).collect();
+            let known = known
+                .get(&Some(&cluster.name))
+                .map_or(&[][..], Vec::as_slice);
             let is_recovering = current.recovering.contains(&cluster.name);
-            let issues = relevant::issues(&cluster.issues, cluster.verdict, is_recovering, &known);
+            let issues = relevant::issues(&cluster.issues, cluster.verdict, is_recovering, known);
             let issues = issues.into_iter();
             let requests = current
                 .requests_for_approval
@@ -394,6 +401,9 @@ impl Delivery {
                 self.state.accepted(&notification.issues);
                 self.failed_attempts = 0;
                 self.last_sent = Some(Instant::now());
+                let count = u32::try_from(notification.issues.len()).unwrap_or(u32::MAX);
+                self.next_attempt =
+                    Instant::now() + PAUSE_PER_ISSUE.saturating_mul(count).min(PAUSE_MAX);
             }
             Err(error) => {
                 if self.failed_attempts == 0 {

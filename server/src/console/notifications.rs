@@ -119,10 +119,11 @@ impl Receiver {
         self.client.post_and_quote(&document).await
     }
 
-    fn document(&self, notification: &Notification) -> Value {
+    /// One for each request.
+    fn documents(&self, notification: &Notification) -> Vec<Value> {
         match self.kind {
             ReceiverKind::Webhook => messages::webhook(self.name(), notification, &self.links),
-            ReceiverKind::Slack => messages::slack(notification, &self.links),
+            ReceiverKind::Slack => vec![messages::slack(notification, &self.links)],
             ReceiverKind::Alertmanager => messages::alertmanager(notification, &self.links),
         }
     }
@@ -139,8 +140,10 @@ impl NotificationReceiver for Receiver {
 
     fn send<'a>(&'a self, notification: &'a Notification) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async {
-            let document = self.document(notification);
-            self.client.post(&document).await
+            for document in self.documents(notification) {
+                self.client.post(&document).await?;
+            }
+            Ok(())
         })
     }
 }

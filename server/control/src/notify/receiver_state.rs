@@ -4,7 +4,10 @@
 //! issues. So a receiver that was unreachable for an hour gets one summary, and a restart repeats
 //! nothing.
 
-use std::{cmp::Reverse, collections::VecDeque};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 use quorate_domain::{host_outage::members_of, text};
 use quorate_model::{ClusterName, Issue, IssueCode, Severity, Timestamp};
@@ -97,15 +100,18 @@ impl ReceiverState {
         is_complete: bool,
         now: Timestamp,
     ) {
-        let mut missing: VecDeque<TrackedIssue> = std::mem::take(&mut self.issues).into();
+        let mut missing: BTreeMap<_, Vec<TrackedIssue>> = BTreeMap::new();
         // If the clock was ahead, starts and ends would be reported only when this time comes.
-        for tracked in &mut missing {
+        for mut tracked in std::mem::take(&mut self.issues) {
             tracked.started_at = tracked.started_at.min(now);
             let ended_at = tracked.issue.ended_at;
             tracked.issue.ended_at = ended_at.map(|ended_at| ended_at.min(now));
+            let place = place_of(tracked.issue.cluster.as_ref(), &tracked.issue.issue);
+            missing.entry(place).or_default().push(tracked);
         }
         for (cluster, issue) in issues {
-            match take_issue_of(cluster.as_ref(), issue, &mut missing) {
+            let known = missing.get_mut(&place_of(cluster.as_ref(), issue));
+            match known.and_then(|known| take_issue_of(cluster.as_ref(), issue, known)) {
                 Some(mut tracked) if !tracked.is_closed() => {
                     let has_returned = tracked.is_over() && self.is_unreachable;
                     self.missed = self.missed.saturating_add(u32::from(has_returned));
@@ -124,7 +130,7 @@ impl ReceiverState {
                 closed => self.issues.extend(closed),
             }
         }
-        for tracked in missing {
+        for tracked in missing.into_values().flatten() {
             // Every outage of the database ends with a start, which needs no time to know that.
             // Requests are loaded at the start. What the receiver does not know yet can start again.
             let has_ended = is_complete
@@ -219,8 +225,9 @@ impl ReceiverState {
     /// The receiver has accepted a notification with these issues.
     pub(crate) fn accepted(&mut self, issues: &[NotifiedIssue]) {
         (self.missed, self.is_unreachable) = (0, false);
+        let ids: BTreeSet<&String> = issues.iter().map(|issue| &issue.id).collect();
         for tracked in &mut self.issues {
-            if issues.iter().any(|issue| issue.id == tracked.issue.id) {
+            if ids.contains(&tracked.issue.id) {
                 let severity = tracked.issue.issue.severity;
                 tracked.reported = (!tracked.is_over()).then_some(severity);
             }
@@ -241,23 +248,26 @@ impl ReceiverState {
     }
 }
 
-/// Removes the tracked issue that matches `issue`. Its text may have changed since. A cluster may have
+/// The cluster and the host that an issue is about.
+fn place_of(cluster: Option<&ClusterName>, issue: &Issue) -> (Option<ClusterName>, Option<String>) {
+    let host = issue.host.as_ref().map(|host| host.name.clone());
+    (cluster.cloned(), host)
+}
+
+/// Removes the one that matches `issue` from the tracked issues of its place. Its text may have changed since. A cluster may have
 /// several issues that differ only in their texts; so do those of Quorate itself, whose texts do
 /// not change.
 fn take_issue_of(
     cluster: Option<&ClusterName>,
     issue: &Issue,
-    issues: &mut VecDeque<TrackedIssue>,
+    issues: &mut Vec<TrackedIssue>,
 ) -> Option<TrackedIssue> {
     let has_same_text = |tracked: &TrackedIssue| tracked.issue.issue.text == issue.text;
     let is_same = |tracked: &TrackedIssue| {
         let known = &tracked.issue;
         known.issue.code == issue.code
             && known.issue.member == issue.member
-            && known.cluster.as_ref() == cluster
             && is_same_decision(&known.issue, issue)
-            && known.issue.host.as_ref().map(|host| &host.name)
-                == issue.host.as_ref().map(|host| &host.name)
             && (cluster.is_some() || issue.host.is_some() || has_same_text(tracked))
     };
     let same = issues
@@ -266,7 +276,7 @@ fn take_issue_of(
         .filter(|(_, tracked)| is_same(tracked));
     let (index, _) =
         same.min_by_key(|(_, tracked)| (!has_same_text(tracked), tracked.is_closed()))?;
-    issues.remove(index)
+    Some(issues.remove(index))
 }
 
 /// Each decision of a policy and each request is an issue of its own, not the return of the last one.

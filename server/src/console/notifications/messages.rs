@@ -7,6 +7,7 @@ use quorate_app::{
     words::{self, issues, notifications},
 };
 use quorate_control::{Notification, NotifiedIssue};
+use quorate_limits::NOTIFIED_ISSUES;
 use quorate_model::{IssueCode, Severity, Timestamp};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -58,18 +59,25 @@ struct WebhookIssue<'a> {
     url: String,
 }
 
-pub fn webhook(receiver: &str, notification: &Notification, links: &Links) -> Value {
-    let issues = notification.issues.iter().map(|issue| WebhookIssue {
-        issue,
-        url: links.page_of(issue).0,
-    });
-    json!({
-        "receiver": receiver,
-        "sent_at": notification.sent_at,
-        "test": false,
-        "issues": issues.collect::<Vec<_>>(),
-        "missed": notification.missed,
-    })
+/// At least one document. Only the first has the number of missed changes.
+pub fn webhook(receiver: &str, notification: &Notification, links: &Links) -> Vec<Value> {
+    let mut parts = notification.issues.chunks(NOTIFIED_ISSUES.most_usize());
+    let first = (parts.next().unwrap_or_default(), notification.missed);
+    let document = |(issues, missed): (&[NotifiedIssue], u32)| {
+        let issues = issues.iter().map(|issue| WebhookIssue {
+            issue,
+            url: links.page_of(issue).0,
+        });
+        json!({
+            "receiver": receiver,
+            "sent_at": notification.sent_at,
+            "test": false,
+            "issues": issues.collect::<Vec<_>>(),
+            "missed": missed,
+        })
+    };
+    let others = parts.map(|issues| (issues, 0));
+    std::iter::once(first).chain(others).map(document).collect()
 }
 
 pub fn test_webhook(receiver: &str, now: Timestamp) -> Value {
@@ -118,12 +126,16 @@ fn slack_issue(notified: &NotifiedIssue, links: &Links) -> String {
 }
 
 /// All issues that exist, as Alertmanager expects it, and those that have ended.
-pub fn alertmanager(notification: &Notification, links: &Links) -> Value {
+pub fn alertmanager(notification: &Notification, links: &Links) -> Vec<Value> {
     let Notification { issues, open, .. } = notification;
-    let is_listed = |issue: &&NotifiedIssue| issues.iter().all(|other| other.id != issue.id);
-    let all = issues.iter().chain(open.iter().filter(is_listed));
-    all.flat_map(|issue| alerts_of(issue, notification.sent_at, links))
-        .collect()
+    let changed: BTreeSet<&String> = issues.iter().map(|issue| &issue.id).collect();
+    let unchanged = open.iter().filter(|issue| !changed.contains(&issue.id));
+    let all = issues.iter().chain(unchanged);
+    let alerts: Vec<Value> = all
+        .flat_map(|issue| alerts_of(issue, notification.sent_at, links))
+        .collect();
+    let parts = alerts.chunks(NOTIFIED_ISSUES.most_usize());
+    parts.map(Value::from).collect()
 }
 
 /// A host has one alert for each of its clusters, so that no route by cluster misses it.
@@ -257,6 +269,23 @@ mod tests {
     }
 
     #[test]
+    fn many_issues_are_sent_in_several_requests() {
+        let mut notification = notification();
+        notification.issues = vec![notification.issues[0].clone(); 1_100];
+        let length = |list: &Value| list.as_array().unwrap().len();
+        let requests = webhook("hook", &notification, &links());
+        let requests = requests
+            .iter()
+            .map(|request| (length(&request["issues"]), request["missed"].as_u64()));
+        let expected = [(500, Some(2)), (500, Some(0)), (100, Some(0))];
+        assert_eq!(Vec::from_iter(requests), expected);
+        let alerts = alertmanager(&notification, &links());
+        assert_eq!(Vec::from_iter(alerts.iter().map(length)), [500, 500, 101]);
+        notification.issues.clear();
+        assert_eq!(webhook("hook", &notification, &links())[0]["missed"], 2);
+    }
+
+    #[test]
     fn long_chat_message_lists_only_the_first_issues() {
         let mut notification = notification();
         notification.issues = vec![notification.issues[0].clone(); LISTED + 3];
@@ -267,7 +296,7 @@ mod tests {
 
     #[test]
     fn alerts_include_open_issues_and_end_with_them() {
-        let alerts = alertmanager(&notification(), &links());
+        let alerts = alertmanager(&notification(), &links()).remove(0);
         let summary = |alert: &Value| {
             let labels = &alert["labels"];
             let end = &alert["endsAt"];
@@ -301,7 +330,7 @@ mod tests {
             name: "db-2".to_owned(),
             members: members.into(),
         }));
-        let alerts = alertmanager(&notification, &links());
+        let alerts = alertmanager(&notification, &links()).remove(0);
         assert_eq!(alerts.as_array().unwrap().len(), 2);
         for (at, cluster) in ["a", "b"].into_iter().enumerate() {
             assert_eq!(alerts[at]["labels"]["cluster"], cluster);
