@@ -1,7 +1,7 @@
 //! Liveness, readiness and metrics. None of them reveals names from the configuration to
 //! anonymous callers.
 
-use std::{collections::HashSet, sync::OnceLock};
+use std::{collections::HashSet, sync::OnceLock, time::Duration};
 
 use axum::{
     extract::State,
@@ -17,6 +17,8 @@ use crate::http::{
     rest::bearer,
     state::Console,
 };
+
+const SUMMARIZE_EVERY: Duration = Duration::from_secs(30);
 
 /// Labels whose values are fixed in the program. Every other label may contain a name.
 const PUBLIC_LABELS: [&str; 7] = [
@@ -81,7 +83,8 @@ pub async fn metrics(
     // Without the database, no token can be checked.
     if is_active && headers.contains_key(header::AUTHORIZATION) {
         let operator = bearer::operator(&console, &headers, Source::default()).await?;
-        let clusters = console.control.monitor.fleet(&operator);
+        let text = render(metrics).await;
+        let clusters = console.control.monitor.rows(&operator);
         let visible: HashSet<&str> = clusters
             .iter()
             .map(|cluster| cluster.name.as_str())
@@ -100,12 +103,18 @@ pub async fn metrics(
                 None => sees_all || is_public(sample),
             }
         };
-        let text = filtered(&metrics.render(), is_visible) + &limits() + &instance;
+        let text = filtered(&text, is_visible) + &limits() + &instance;
         return Ok((kind, text).into_response());
     }
-    let text = async move { Bytes::from(filtered(&metrics.render(), is_public) + &limits()) };
+    let text = async move { Bytes::from(filtered(&render(metrics).await, is_public) + &limits()) };
     let text = console.figures.get(text).await.unwrap_or_default();
     Ok((kind, [&text, instance.as_bytes()].concat()).into_response())
+}
+
+/// Thousands of clusters take long enough to delay polls.
+async fn render(metrics: PrometheusHandle) -> String {
+    let rendering = tokio::task::spawn_blocking(move || metrics.render());
+    rendering.await.unwrap_or_default()
 }
 
 #[derive(Clone, Copy)]
@@ -180,6 +189,14 @@ pub fn recorder() -> PrometheusHandle {
             tracing::warn!("another metrics recorder is installed; /metrics stays empty");
         }
         super::metric_table::describe_all();
+        // Until then, or until somebody reads the metrics, the recorder keeps every measured duration.
+        let summarizing = handle.clone();
+        std::thread::spawn(move || {
+            loop {
+                std::thread::sleep(SUMMARIZE_EVERY);
+                summarizing.run_upkeep();
+            }
+        });
         handle
     };
     HANDLE.get_or_init(start).clone()
