@@ -3,7 +3,7 @@
 //! A cluster that keeps its driver keeps its monitor, so nothing that runs on it notices more than the new
 //! settings. A cluster with another driver is redirected: it starts again from its saved state.
 
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, sync::Arc};
 
 use quorate_audit_log::Draft;
 use quorate_domain::text::listed;
@@ -49,13 +49,16 @@ impl Control {
     /// reports that with [`Control::reject_configuration`].
     pub async fn reload(&self, reload: Reload) -> Result<()> {
         let setups = clusters::check(reload.clusters, self.read_only)?;
-        let is_kept = |monitor: &ClusterMonitor, setup: &CheckedSetup| {
-            *monitor.name() == setup.registration.name && monitor.has_driver_of(setup)
+        let by_name: BTreeMap<_, _> = setups
+            .iter()
+            .map(|setup| (&setup.registration.name, setup))
+            .collect();
+        let is_kept = |monitor: &ClusterMonitor| {
+            let setup = by_name.get(monitor.name());
+            setup.is_some_and(|setup| monitor.has_driver_of(setup))
         };
         let leaving = self.monitor.clusters.values();
-        let leaving: Vec<_> = leaving
-            .filter(|monitor| !setups.iter().any(|setup| is_kept(monitor, setup)))
-            .collect();
+        let leaving: Vec<_> = leaving.filter(|monitor| !is_kept(monitor)).collect();
         let _no_requests = leaving
             .iter()
             .map(|monitor| {
@@ -68,7 +71,7 @@ impl Control {
         for setup in setups {
             let name = &setup.registration.name;
             match self.monitor.clusters.get(name) {
-                Some(monitor) if is_kept(&monitor, &setup) => kept.push((monitor, setup)),
+                Some(monitor) if monitor.has_driver_of(&setup) => kept.push((monitor, setup)),
                 _ => {
                     let saved = self.monitor.cluster_table.state(name).await?;
                     arriving.push((setup, saved));

@@ -96,12 +96,13 @@ impl Reloader {
     pub async fn apply(&mut self, control: &Control, site: &Url) -> Result<Reloaded, String> {
         let new = self.read()?;
         let receivers = notifications::receivers(&new.notify).map_err(|error| error.to_string())?;
+        let running = self.running.clusters.iter();
+        let running: BTreeMap<_, _> = running.map(|old| (old.name(), old)).collect();
         let kept = |cluster: &ConfiguredCluster| {
             let name = cluster.name();
-            self.running
-                .clusters
-                .iter()
-                .find(|old| old.name() == name && old.has_addresses_of(cluster))?;
+            running
+                .get(name)
+                .filter(|old| old.has_addresses_of(cluster))?;
             self.drivers.get(name).cloned()
         };
         let (drivers, clusters) = connect(&new, kept).map_err(|error| error.to_string())?;
