@@ -4,7 +4,11 @@
 mod first_build;
 mod results;
 
-use std::{io::Write as _, path::PathBuf, process::{Command, ExitCode}};
+use std::{
+    io::Write as _,
+    path::PathBuf,
+    process::{Command, ExitCode},
+};
 
 use anyhow::{bail, ensure};
 use results::Results;
@@ -30,7 +34,10 @@ const IN_BROWSER: [(&str, &str); 12] = [
     ),
     (ENDURANCE, "memory over an hour"),
     (SNAPSHOT, "a snapshot of 2 GB: time and memory"),
-    (POLLING, "up to 5,000 clusters in one core, and an outage of a fifth"),
+    (
+        POLLING,
+        "up to 5,000 clusters in one core, and an outage of a fifth",
+    ),
 ];
 const DEMO: &str = "demo";
 const ENDURANCE: &str = "endurance";

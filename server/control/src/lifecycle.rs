@@ -179,7 +179,7 @@ impl Control {
             token_table: TokenTable(database.clone()),
         };
         let (accounts, sign_in, step_up) = identity_services(&access, &database);
-        let cluster_table = ClusterTable(database.clone());
+        let cluster_table = ClusterTable::new(database.clone());
         let read_only = settings.read_only;
         let clusters =
             clusters::load_monitors(settings.clusters, read_only, &cluster_table).await?;
@@ -197,7 +197,7 @@ impl Control {
             events: Arc::new(events),
             states: Arc::new(StateLog::new(database.clone())),
             cluster_table,
-            poll_slots: Arc::default(),
+            poll_pace: Arc::default(),
             identities: Arc::default(),
             known_issues: Arc::default(),
             failing_receivers: Arc::default(),

@@ -47,7 +47,7 @@ pub struct Monitor {
     pub(crate) events: Arc<EventLog>,
     pub(crate) states: Arc<states::StateLog>,
     pub(crate) cluster_table: ClusterTable,
-    pub(crate) poll_slots: Arc<watch::PollSlots>,
+    pub(crate) poll_pace: Arc<watch::PollPace>,
     pub(crate) identities: Arc<watch::Identities>,
     /// Issues of Quorate itself.
     pub(crate) known_issues: Arc<KnownIssues>,

@@ -67,11 +67,12 @@ impl ClusterDiagnosis {
             installations: self.installations.clone(),
             ..SavedClusterState::default()
         };
-        let mut monitor =
+        let monitor =
             ClusterMonitor::new(registration, client, rules.collect(), setup.polling, saved);
-        let state = monitor.state.get_mut();
+        let mut state = monitor.state.write();
         state.observation = Some(self.observation.clone());
         state.memory = self.memory.clone();
+        drop(state);
         monitor
     }
 }

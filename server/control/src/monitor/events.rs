@@ -34,6 +34,7 @@ const PRUNE_GROUPS_EVERY: usize = 2_000;
 /// Old events are removed once per this many new ones.
 const PRUNE_EVERY: u64 = 256;
 const QUEUE: usize = 1_024;
+const MESSAGES_PER_TRANSACTION: usize = 64;
 const MAX_PAGE_SIZE: u32 = 1_000;
 /// How long a reader waits for queued events.
 const READ_WAIT: Duration = Duration::from_secs(1);
@@ -258,14 +259,16 @@ impl EventLog {
         Ok(Page::of(items, limit, |event| event.id))
     }
 
-    /// The newest `count` events of each cluster, if all of them are in memory.
+    /// The newest `count` events of these clusters, if all of them are in memory.
     fn in_memory(&self, clusters: &[ClusterName], count: usize) -> Option<Vec<Event>> {
         let recent = self.recent.lock();
         let lists = clusters.iter().map(|name| recent.by_cluster.get(name));
         let lists: Option<Vec<_>> = lists.collect();
         let lists = lists.filter(|_| count <= IN_MEMORY)?;
         let newest = lists.into_iter().flat_map(|list| list.iter().take(count));
-        Some(newest.cloned().collect())
+        let mut newest: Vec<&Event> = newest.collect();
+        newest.sort_unstable_by_key(|event| std::cmp::Reverse(event.id));
+        Some(newest.into_iter().take(count).cloned().collect())
     }
 }
 
@@ -281,34 +284,53 @@ fn event_count(events: &[Event]) -> u64 {
 /// Writes queued events to the store until the log is dropped.
 pub(crate) async fn write_queued(log: Weak<EventLog>, audit_log: Log, mut waiting: StoreQueue) {
     let mut since = BTreeMap::new();
-    while let Some(order) = waiting.recv().await {
-        let events = match order {
-            StoreMessage::Add(events) => events,
-            StoreMessage::Flush(reply) => {
-                let _gone = reply.send(());
-                continue;
+    let mut messages = Vec::new();
+    // When many clusters fail, one transaction for each of their events would not keep up.
+    while waiting
+        .recv_many(&mut messages, MESSAGES_PER_TRANSACTION)
+        .await
+        > 0
+    {
+        let mut events = Vec::new();
+        let mut flushes = Vec::new();
+        for message in messages.drain(..) {
+            match message {
+                StoreMessage::Add(added) => events.extend(added),
+                StoreMessage::Flush(reply) => flushes.push(reply),
             }
-        };
-        let Some(log) = log.upgrade() else {
-            return;
-        };
-        let mut added = log.table.insert(&events).await;
-        if added.is_err() && log.table.0.wait_out_loss().await {
-            added = log.table.insert(&events).await;
         }
-        if let Err(error) = added {
-            log.count_lost(event_count(&events));
-            tracing::warn!(%error, "cannot store events");
-            continue;
+        if !events.is_empty() {
+            let Some(log) = log.upgrade() else {
+                return;
+            };
+            write(&log, &audit_log, &events, &mut since).await;
         }
-        log.count_written(event_count(&events));
-        if audit_log.deletion_permit().await.is_none() {
-            continue;
+        for reply in flushes {
+            let _gone = reply.send(());
         }
-        let pruned = prune(&log.table, &events, &mut since).await;
-        if let Err(error) = pruned {
-            tracing::warn!(%error, "cannot remove old events");
-        }
+    }
+}
+
+async fn write(
+    log: &EventLog,
+    audit_log: &Log,
+    events: &[Event],
+    since: &mut BTreeMap<String, usize>,
+) {
+    let mut added = log.table.insert(events).await;
+    if added.is_err() && log.table.0.wait_out_loss().await {
+        added = log.table.insert(events).await;
+    }
+    if let Err(error) = added {
+        log.count_lost(event_count(events));
+        tracing::warn!(%error, "cannot store events");
+        return;
+    }
+    log.count_written(event_count(events));
+    if audit_log.deletion_permit().await.is_some()
+        && let Err(error) = prune(&log.table, events, since).await
+    {
+        tracing::warn!(%error, "cannot remove old events");
     }
 }
 
@@ -320,7 +342,7 @@ async fn prune(
 ) -> Result<()> {
     // Two consecutive ids: a group's event is followed by a copy for its program, so a single
     // remainder could always hit the same one of the two.
-    if let Some(event) = events.iter().find(|event| event.id % PRUNE_EVERY < 2) {
+    for event in events.iter().filter(|event| event.id % PRUNE_EVERY < 2) {
         let kept = if is_group(&event.cluster) {
             RETAINED_PER_GROUP
         } else {

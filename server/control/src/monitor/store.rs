@@ -1,6 +1,6 @@
 //! Rows of monitored clusters: their state at the last poll, and events.
 
-use std::path::Path;
+use std::{path::Path, sync::Arc};
 
 use quorate_audit_log::DeletionPermit;
 use quorate_database::{
@@ -62,12 +62,25 @@ pub(crate) async fn read_states(
 }
 
 #[derive(Clone)]
-pub(crate) struct ClusterTable(pub(crate) Database);
+pub(crate) struct ClusterTable {
+    database: Database,
+    /// When many clusters fail, their states wait here, and not in front of the writes of a change.
+    saving: Arc<tokio::sync::Mutex<()>>,
+}
 
 impl ClusterTable {
+    pub(crate) fn new(database: Database) -> Self {
+        let saving = Arc::default();
+        Self { database, saving }
+    }
+
     pub(crate) async fn state(&self, cluster: &ClusterName) -> Result<SavedClusterState> {
         let state = query_as(SELECT_STATE).bind(cluster.as_str());
-        Ok(self.0.row(READING_STATE, state).await?.unwrap_or_default())
+        Ok(self
+            .database
+            .row(READING_STATE, state)
+            .await?
+            .unwrap_or_default())
     }
 
     pub(crate) async fn save_installations(
@@ -81,7 +94,7 @@ impl ClusterTable {
         )
         .bind(cluster.as_str())
         .bind(Json(installations));
-        self.0.execute("saving installations", upsert).await
+        self.database.execute("saving installations", upsert).await
     }
 
     /// Keeps the saved value of each part that is `None`.
@@ -102,7 +115,8 @@ impl ClusterTable {
         .bind(state.summary.as_ref().map(Json))
         .bind(state.addresses.as_ref().map(Json));
         let doing = "saving the state of a cluster";
-        self.0.execute(doing, upsert).await
+        let _turn = self.saving.lock().await;
+        self.database.execute(doing, upsert).await
     }
 }
 

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use quorate_audit_log::Intent;
 use quorate_domain::{
     health::{ClusterState, Memory},
@@ -41,6 +41,7 @@ use crate::{Current, Result, auth::Scope, milliseconds};
 mod assessment;
 mod group_monitors;
 mod other_writers;
+mod pace;
 mod polling;
 mod schedule;
 mod traffic;
@@ -48,10 +49,11 @@ mod views;
 
 pub(crate) use group_monitors::{GroupMonitors, NeededBy};
 pub(crate) use other_writers::Identities;
-pub(crate) use polling::{DISCOVERY, PollSlots, run, run_until};
+pub(crate) use pace::PollPace;
+pub(crate) use polling::{DISCOVERY, run, run_until};
 pub use schedule::PollIntervals;
 pub(crate) use schedule::{Demand, PollResult, PollSchedule};
-use views::CachedRow;
+use views::{CachedRow, VersionedState};
 
 /// Timeout of one poll, status calls included.
 pub(crate) const POLL_TIMEOUT: Duration = Duration::from_millis(1_200);
@@ -105,7 +107,7 @@ pub(crate) struct ClusterMonitor {
     pub(crate) decision_lock: tokio::sync::Mutex<()>,
     /// The running snapshot; it does not take the cluster's slot for changes.
     pub(crate) running_snapshot: Mutex<Option<ChangeId>>,
-    pub(crate) state: RwLock<ClusterState>,
+    pub(crate) state: VersionedState,
     /// Apart from `state`, which plans copy.
     pub(super) member_history: Mutex<MemberHistory>,
     summary: Mutex<Option<PollSummary>>,
@@ -168,7 +170,7 @@ impl ClusterMonitor {
             polling: TaskTracker::new(),
             decision_lock: tokio::sync::Mutex::new(()),
             running_snapshot: Mutex::new(None),
-            state: RwLock::new(state),
+            state: VersionedState::new(state),
             member_history: Mutex::default(),
             summary: Mutex::new(known.summary),
             last_membership: Mutex::new(known.membership),
@@ -218,7 +220,7 @@ impl ClusterMonitor {
         let client = client.with_seeds(program.client.seeds());
         let mut monitor = Self::new(registration, client, rules, intervals, known);
         monitor.group = Some(group.to_owned());
-        monitor.state.get_mut().work = program.work_of(group);
+        monitor.state.write().work = program.work_of(group);
         monitor
     }
 

@@ -206,11 +206,15 @@ impl OpenPage {
                     .filter_map(|member| view(member.cluster.as_str(), Attention::Row))
                     .collect()
             }
-            (Topic::Fleet | Topic::Issues, _) => monitor
-                .rows(operator)
-                .into_iter()
-                .filter_map(|row| view(row.name.as_str(), Attention::Row))
-                .collect(),
+            (Topic::Fleet | Topic::Issues, _) => {
+                let rows = monitor.rows(operator);
+                if rows.len() > quorate_limits::POLLED_LIST.most_usize() {
+                    return Vec::new();
+                }
+                rows.iter()
+                    .filter_map(|row| view(row.name.as_str(), Attention::Row))
+                    .collect()
+            }
             (Topic::Changes | Topic::Rail, _) => Vec::new(),
         }
     }

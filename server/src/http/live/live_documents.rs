@@ -18,8 +18,11 @@ use crate::http::live::merge::{self, PatchFormat};
 
 /// How often a document is rendered without a tick, because ages change by themselves.
 const RENDER_EVERY: Duration = Duration::from_secs(1);
-/// The pause after a rendering, as a multiple of its duration: a document uses at most 2% of a core.
+/// The pause after a rendering, as a multiple of its duration: a document usually takes at most 2% of a core.
 const PAUSE_FACTOR: u32 = 50;
+/// A list of thousands of clusters may take 10%, even if it is then rendered less often than [`RENDER_EVERY`].
+const LEAST_PAUSE_FACTOR: u32 = 10;
+const LONGEST_PAUSE: Duration = Duration::from_secs(3);
 /// How often REST clients receive changes of ages alone.
 const AGES_EVERY: Duration = Duration::from_secs(1);
 /// The newest patches. A client that missed more receives the whole document.
@@ -177,8 +180,9 @@ impl RemovalGuard {
                 Ok(value) => self.document.publish(value),
                 Err(_) => return,
             }
-            let pause = began.elapsed().saturating_mul(PAUSE_FACTOR);
-            tokio::time::sleep(pause.clamp(renderer.pause, RENDER_EVERY)).await;
+            let took = began.elapsed();
+            let pause = (took * PAUSE_FACTOR).clamp(renderer.pause, RENDER_EVERY);
+            tokio::time::sleep(pause.max((took * LEAST_PAUSE_FACTOR).min(LONGEST_PAUSE))).await;
             if self.document.version.receiver_count() > 0 {
                 last_read = Instant::now();
             } else if last_read.elapsed() > LINGER && self.remove_unread() {

@@ -8,7 +8,7 @@ use quorate_model::{
     Answer, ClusterView, Membership, Note, Observation, ResponseStatus, Timestamp,
 };
 use tokio::{
-    sync::{Semaphore, SemaphorePermit, watch},
+    sync::{SemaphorePermit, watch},
     time::Instant,
 };
 use tokio_util::sync::CancellationToken;
@@ -32,6 +32,8 @@ const POLL_GRACE: Duration = Duration::from_millis(300);
 /// How long the first polls may leave out members. Judged earlier, a cluster whose members are still
 /// being found would seem to have lost them.
 pub(crate) const DISCOVERY: Duration = Duration::from_secs(3);
+/// A poll comes up to this share of its interval early.
+const JITTER: f64 = 0.1;
 /// Minimum time between polls, however often a backend pushes.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Minimum time between unrequested polls of a group that nobody follows or changes. A plan or policy reads
@@ -70,6 +72,15 @@ pub(crate) async fn run_until(
 async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
     let mut pushes = monitor.client.pushes();
     let mut first_poll = None;
+    let pace = &service.poll_pace;
+    // A first poll opens connections and reads everything.
+    if monitor.group.is_none() {
+        tokio::select! {
+            () = service.core.stopping.cancelled() => return,
+            () = pace.extra() => {}
+            () = monitor.poll_request.notified() => {}
+        }
+    }
     loop {
         let slot = tokio::select! {
             () = service.core.stopping.cancelled() => return,
@@ -79,10 +90,17 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
         let (began, depth) = {
             let schedule = monitor.schedule.lock();
             let began = Instant::now();
-            (began, schedule.depth(demand, began))
+            let mut depth = schedule.depth(demand, began);
+            if depth == Depth::Complete
+                && schedule.is_routine(demand)
+                && !pace.allows_routine_complete_poll()
+            {
+                depth = Depth::Evidence;
+            }
+            (began, depth)
         };
         let discovery_ends = *first_poll.get_or_insert(began) + DISCOVERY;
-        let poll = slot.run(poll(service, monitor, began, depth, discovery_ends));
+        let poll = poll(service, monitor, began, depth, discovery_ends);
         if AssertUnwindSafe(poll).catch_unwind().await.is_err() {
             tracing::error!(cluster = %monitor.name(), "evaluating a poll panicked");
             service
@@ -90,10 +108,10 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
                 .record_failure(&monitor.key(), service.core.now());
             tokio::time::sleep(monitor.intervals().active).await;
         }
-        let pause = pause(monitor);
+        drop(slot);
         tokio::select! {
             () = service.core.stopping.cancelled() => return,
-            () = tokio::time::sleep_until(began + pause) => {}
+            () = wait_until_due(service, monitor, began) => {}
             () = monitor.poll_request.notified() => {}
             () = pushed(&mut pushes) => {}
         }
@@ -104,18 +122,31 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
     }
 }
 
-/// A cluster that somebody views, changes or is about to change does not wait.
-async fn wait_for_slot<'a>(service: &'a Monitor, monitor: &ClusterMonitor) -> PollSlot<'a> {
-    let mut slot = pin!(service.poll_slots.acquire());
-    while matches!(monitor.demand(), Demand::Nobody | Demand::Fleet)
-        && !monitor.schedule.lock().is_complete_requested()
-    {
+/// Waits for the poll after the one that `began`. If it is due before the regular one and nobody waits for it, it
+/// takes turns with those of other clusters.
+async fn wait_until_due(service: &Monitor, monitor: &ClusterMonitor, began: Instant) {
+    let pause = pause(monitor);
+    tokio::time::sleep_until(began + pause).await;
+    if !monitor.is_urgent() {
+        let regular = began + monitor.intervals().idle.mul_f64(1.0 - JITTER);
+        if Instant::now() < regular {
+            let _regular_anyway = tokio::time::timeout_at(regular, service.poll_pace.extra()).await;
+        }
+    }
+}
+
+async fn wait_for_slot<'a>(
+    service: &'a Monitor,
+    monitor: &ClusterMonitor,
+) -> Option<SemaphorePermit<'a>> {
+    let mut slot = pin!(service.poll_pace.start());
+    while !monitor.is_urgent() {
         tokio::select! {
             slot = &mut slot => return slot,
             () = monitor.poll_request.notified() => {}
         }
     }
-    PollSlot::default()
+    None
 }
 
 /// Returns when the backend pushes something; never, if it does not push.
@@ -139,7 +170,7 @@ pub(super) fn pause(monitor: &ClusterMonitor) -> Duration {
     if monitor.group.is_some() && !monitor.is_followed_or_changed() {
         interval = interval.max(BACKGROUND_GROUP_INTERVAL);
     }
-    interval.mul_f64(rand::random_range(0.9..1.0))
+    interval.mul_f64(1.0 - rand::random_range(0.0..JITTER))
 }
 
 async fn poll(
@@ -199,6 +230,12 @@ fn follow_up(monitor: &ClusterMonitor, observation: &Observation, is_discovering
 }
 
 impl ClusterMonitor {
+    /// Whether somebody views or changes the cluster, or is about to. Its polls then wait for no others.
+    fn is_urgent(&self) -> bool {
+        matches!(self.demand(), Demand::Viewer | Demand::Change)
+            || self.schedule.lock().is_complete_requested()
+    }
+
     /// What the driver needs for the next poll, which must follow: it gets new fallback addresses only once.
     pub(crate) fn take_poll_context(&self) -> PollContext {
         let lineage = self.state.read().memory.lineage.clone();
@@ -315,67 +352,5 @@ pub(super) async fn write_queued_states(
         {
             tracing::warn!(cluster = %monitor.name(), %error, "cannot save the state of a cluster");
         }
-    }
-}
-
-const SLOTS: usize = 16;
-/// A poll that takes longer waits for a member, and needs no processor time meanwhile. It gives up its
-/// slot, so that frozen clusters do not delay the others.
-const LONGEST_USE: Duration = Duration::from_millis(250);
-
-/// Limits how many clusters are polled at the same moment. Hundreds of polls at once, at the start or when
-/// somebody opens the fleet page, would slow each other down until healthy members seem not to answer.
-pub(crate) struct PollSlots(Semaphore);
-
-impl Default for PollSlots {
-    fn default() -> Self {
-        Self(Semaphore::new(SLOTS))
-    }
-}
-
-/// The default is for polls that do not wait for a slot.
-#[derive(Default)]
-pub(super) struct PollSlot<'a>(Option<SemaphorePermit<'a>>);
-
-impl PollSlots {
-    /// Callers get their slots in the order of their calls.
-    pub(super) async fn acquire(&self) -> PollSlot<'_> {
-        PollSlot(self.0.acquire().await.ok())
-    }
-}
-
-impl PollSlot<'_> {
-    pub(super) async fn run<T>(self, poll: impl Future<Output = T>) -> T {
-        let mut poll = pin!(poll);
-        if let Ok(result) = tokio::time::timeout(LONGEST_USE, &mut poll).await {
-            return result;
-        }
-        drop(self.0);
-        poll.await
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::{cell::Cell, future::pending};
-
-    use futures::{FutureExt as _, future::join_all};
-
-    use super::*;
-
-    #[tokio::test]
-    async fn frozen_polls_delay_others_only_briefly() {
-        let slots = PollSlots::default();
-        let begun = Cell::new(0);
-        let frozen = async || {
-            begun.set(begun.get() + 1);
-            pending::<()>().await;
-        };
-        let polls = (0..=SLOTS).map(|_| async { slots.acquire().await.run(frozen()).await });
-        let mut polls = pin!(join_all(polls));
-        assert!(polls.as_mut().now_or_never().is_none());
-        assert_eq!(begun.get(), SLOTS);
-        let _never_ends = tokio::time::timeout(2 * LONGEST_USE, polls).await;
-        assert_eq!(begun.get(), SLOTS + 1);
     }
 }

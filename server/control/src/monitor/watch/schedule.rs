@@ -140,6 +140,14 @@ impl PollSchedule {
         }
     }
 
+    /// Whether a complete poll has no other reason than the age of the last one, so that it can wait.
+    pub(crate) fn is_routine(&self, demand: Demand) -> bool {
+        matches!(demand, Demand::Nobody | Demand::Fleet)
+            && self.complete.is_some()
+            && !self.is_complete_requested()
+            && !self.has_issue()
+    }
+
     /// The time from the start of one poll to the start of the next.
     pub(crate) fn interval(&self, demand: Demand, now: Instant) -> Duration {
         let is_judged = self

@@ -122,7 +122,7 @@ async fn group_forgets_its_voters_when_its_program_has_other_seeds() {
         ClusterMonitor::of_group(&program, "orders", client())
     };
     let directory = data_directory();
-    let table = ClusterTable(Database::open(directory.path(), None).await.unwrap());
+    let table = ClusterTable::new(Database::open(directory.path(), None).await.unwrap());
 
     let group = group_at("http://old:1");
     let observation = driver.observe(POLL_TIMEOUT).await;

@@ -1,9 +1,16 @@
 //! The clusters as a user may see them.
 
-use std::sync::Arc;
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
 
-use parking_lot::Mutex;
-use quorate_domain::view::{risk_order, summary};
+use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use quorate_domain::{
+    health::ClusterState,
+    view::{risk_order, summary},
+};
+use quorate_limits::POLLED_LIST;
 use quorate_model::{ClusterName, ClusterSummary, ClusterView, Event, Timestamp};
 use tokio::sync::watch;
 
@@ -14,14 +21,19 @@ impl Monitor {
     /// The clusters that `operator` may see, most at risk first.
     #[must_use]
     pub fn fleet(&self, operator: &Operator) -> Vec<ClusterSummary> {
-        let rows = self.rows(operator);
-        let mut fleet: Vec<_> = rows.iter().map(|row| (**row).clone()).collect();
-        fleet.sort_by_key(risk_order);
+        let now = self.core.now();
+        let row = |monitor: Arc<ClusterMonitor>| {
+            let mut row = Arc::unwrap_or_clone(monitor.row(now));
+            row.age_ms = row.age_ms.and(monitor.age(now));
+            row
+        };
+        let mut fleet: Vec<_> = self.visible_clusters(operator).map(row).collect();
+        fleet.sort_by_cached_key(risk_order);
         fleet
     }
 
     /// The clusters that `operator` may see, by name. All readers share their rows: a list of
-    /// hundreds of clusters costs little unless they change.
+    /// thousands of clusters costs little unless they change. So the age in a row is that at its rendering.
     #[must_use]
     pub fn rows(&self, operator: &Operator) -> Vec<Arc<ClusterSummary>> {
         let now = self.core.now();
@@ -59,9 +71,14 @@ impl Monitor {
     }
 
     /// Polls one cluster, or all that `operator` may see, if the last poll is older than a second, and
-    /// waits for it (bounded by one poll). For readers that get a single response and no stream.
+    /// waits for it (bounded by one poll). For readers that get a single response and no stream. A list
+    /// beyond [`POLLED_LIST`] shows the last polls.
     pub async fn refresh(&self, operator: &Operator, name: Option<&str>) {
         let now = self.core.now();
+        if name.is_none() && self.visible_clusters(operator).count() > POLLED_LIST.most_usize() {
+            POLLED_LIST.count_reached();
+            return;
+        }
         let old = self.visible_clusters(operator).filter(|monitor| {
             name.is_none_or(|name| monitor.name().as_str() == name)
                 && monitor.age(now).is_none_or(|age| age > MAX_POLL_AGE_MS)
@@ -123,9 +140,33 @@ impl Monitor {
     }
 }
 
-/// How long a row is used while nothing changes. Then it is rendered again, so that an old poll
-/// never passes for a current one.
+/// How long a row is used if it changes with time alone: that of an overdue poll, or of a program with groups.
 const ROW_HOLDS_MS: u64 = 2_000;
+
+/// The state of a cluster. It counts its writes, so that no change can leave an old row in a list.
+pub(crate) struct VersionedState {
+    state: RwLock<ClusterState>,
+    version: AtomicU64,
+}
+
+impl VersionedState {
+    pub(super) const fn new(state: ClusterState) -> Self {
+        Self {
+            state: RwLock::new(state),
+            version: AtomicU64::new(0),
+        }
+    }
+
+    pub(crate) fn read(&self) -> RwLockReadGuard<'_, ClusterState> {
+        self.state.read()
+    }
+
+    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, ClusterState> {
+        let state = self.state.write();
+        self.version.fetch_add(1, Ordering::SeqCst);
+        state
+    }
+}
 
 /// The row of a cluster in lists, rendered once per change for all readers.
 #[derive(Default)]
@@ -133,8 +174,8 @@ pub(super) struct CachedRow(Mutex<Option<RenderedRow>>);
 
 #[derive(Clone)]
 struct RenderedRow {
-    /// The poll and the tick that it shows.
-    shows: (Option<Timestamp>, u64),
+    /// The version of the state, the tick, and the poll unless it was overdue.
+    shows: (u64, u64, Option<Timestamp>),
     at: Timestamp,
     row: Arc<ClusterSummary>,
     keywords: Arc<str>,
@@ -151,16 +192,14 @@ impl ClusterMonitor {
     }
 
     fn rendered_row(&self, now: Timestamp) -> RenderedRow {
-        let poll = self
-            .state
-            .read()
-            .observation
-            .as_ref()
-            .map(|poll| poll.taken_at);
-        let shows = (poll, *self.tick.borrow());
+        let version = self.state.version.load(Ordering::SeqCst);
+        let poll = self.current_poll_at(now);
+        let shows = (version, *self.tick.borrow(), poll);
         let mut cached = self.row.0.lock();
         let current = cached.as_ref().filter(|rendered_row| {
-            rendered_row.shows == shows && now.since(rendered_row.at) < ROW_HOLDS_MS
+            let is_timeless = poll.is_some() && self.client.groups().is_none();
+            rendered_row.shows == shows
+                && (is_timeless || now.since(rendered_row.at) < ROW_HOLDS_MS)
         });
         if let Some(current) = current {
             return current.clone();
