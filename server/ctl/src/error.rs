@@ -58,7 +58,7 @@ impl CtlError {
             Self::Problem(problem) => print_problem(problem),
             Self::NotSent(text) => {
                 print_cause(&format!("cannot connect: {text}"));
-                output::print_error(if text.contains("UnknownIssuer") {
+                output::print_error(if has_unknown_authority(text) {
                     "quorate: set QUORATE_CA_FILE to the certificate of the authority that signed the server's certificate"
                 } else if api_token().is_some() {
                     "quorate: check that the server is running at this URL; QUORATE_TOKEN goes to QUORATE_URL, not to the server of a login"
@@ -138,6 +138,11 @@ fn exit_of(problem: &Problem) -> Exit {
         (502..=504, code) if code != "audit-unavailable" => Exit::NobodyAnswered,
         _ => Exit::Failed,
     }
+}
+
+/// macOS verifies certificates itself. If the server sends its root too, it reports only the code of `errSecNotTrusted`.
+fn has_unknown_authority(cause: &str) -> bool {
+    cause.contains("UnknownIssuer") || cause.contains(": -67843")
 }
 
 /// On one line, because it may quote the server.

@@ -208,6 +208,30 @@ fn each_script_has_its_values_and_functions() {
     }
 }
 
+/// The scripts of a StatefulSet run on the user's machine, and can call the functions for hosts in `common.sh`.
+#[test]
+fn scripts_for_laptops_need_no_linux() {
+    // macOS lacks these, or has them with other options.
+    let linux_only = "base64 flock getent hostname readlink setpriv setsid sha256sum stat sync systemctl timeout";
+    let mut checked = 0;
+    for script in all_scripts("n1") {
+        let Some((_, local)) = script.body().rsplit_once("END_OF_QUORATE_SCRIPT_FOR_POD") else {
+            continue;
+        };
+        checked += 1;
+        let code = local.lines().filter(|line| !line.trim().starts_with('#'));
+        for line in code {
+            let mut words = line.split([' ', '(', ')', ';', '|']);
+            let has_tool = words.any(|word| linux_only.split(' ').any(|tool| tool == word));
+            let has_feature = ["/proc/", "sed -i", "date -d", "grep -P"]
+                .iter()
+                .any(|feature| line.contains(feature));
+            assert!(!has_tool && !has_feature, "{line}");
+        }
+    }
+    assert!(checked > 5, "{checked} scripts");
+}
+
 fn rebuild() -> Action {
     Action::Rebuild {
         snapshot: None,

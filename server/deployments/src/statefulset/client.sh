@@ -1,5 +1,6 @@
 # shellcheck shell=sh disable=SC2016,SC2153
 # The part of a task that runs on the user's machine, with kubectl. It calls the functions of `pod.sh` by name.
+# That machine may be a Mac, whose `sh` is bash 3.2 and whose tools have no GNU options.
 #
 # Kubernetes cannot keep one pod of a StatefulSet off, and a deleted pod returns only when all lower ones are ready.
 # So data changes under the running member, whose container then restarts.
