@@ -22,16 +22,18 @@ mod snapshot;
 mod tokens;
 
 use clap::{Parser, Subcommand};
-use quorate_ctl::{CtlArgs, Exit, LoginArgs, LogoutArgs, output};
+use quorate_ctl::{
+    Exit, output,
+    program::{self, CompletionsArgs, RemoteCommand},
+};
 use quorate_domain::text::Platform;
-use rustix::fs::Mode;
 
 use crate::configuration::INSTALLED_CONFIGURATION;
 
 /// One console for every Raft cluster.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, about, propagate_version = true)]
-#[command(styles = output::style::HELP, after_long_help = manual::CONVENTIONS)]
+#[command(styles = output::style::HELP, after_long_help = program::CONVENTIONS)]
 pub struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -70,16 +72,12 @@ enum Command {
     Snapshot(snapshot::SnapshotArgs),
     /// Print the steps that recover a cluster, without a server
     Recover(recover::RecoverArgs),
-    /// Sign in with your browser, so that `quorate ctl` acts as you for 12 hours
-    Login(LoginArgs),
-    /// End your login, here and on the server
-    Logout(LogoutArgs),
-    /// Control clusters through the REST API of a running server
-    Ctl(CtlArgs),
+    #[command(flatten)]
+    Remote(RemoteCommand),
     /// Export, verify and manage the audit log
     Audit(audit::AuditArgs),
     /// Print the script that completes commands and options in a shell
-    Completions(manual::CompletionsArgs),
+    Completions(CompletionsArgs),
     /// Write the manual pages, for the packages
     #[command(hide = true)]
     ManualPages(manual::ManualPagesArgs),
@@ -88,11 +86,7 @@ enum Command {
 /// Parses the arguments and runs the command.
 #[must_use]
 pub fn run() -> Exit {
-    // This only fails if a provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    // New files are accessible only to Quorate's own user, whatever umask it inherits. Files for other
-    // users get their mode where they are created.
-    rustix::process::umask(Mode::RWXG | Mode::RWXO);
+    program::prepare_process();
     // The Helm chart sets both. The variables of Kubernetes itself would not show that there are Helm values.
     if let (Ok(namespace), Ok(name)) = (
         std::env::var("QUORATE_NAMESPACE"),
@@ -116,11 +110,9 @@ pub fn run() -> Exit {
         Command::Restore(restore) => restore.run(),
         Command::Snapshot(snapshot) => snapshot.run(),
         Command::Recover(recover) => recover.run(),
-        Command::Login(login) => wait_for(async { Ok(login.run().await) }),
-        Command::Logout(logout) => wait_for(async { Ok(logout.run().await) }),
-        Command::Ctl(ctl) => wait_for(async { Ok(ctl.run().await) }),
+        Command::Remote(remote) => wait_for(async { Ok(remote.run().await) }),
         Command::Audit(audit) => audit.run(),
-        Command::Completions(completions) => completions.run(),
+        Command::Completions(completions) => completions.run(manual::public_commands()),
         Command::ManualPages(pages) => pages.run(),
     };
     output::finish(exit)

@@ -34,15 +34,19 @@ fn assert_independent(package: &str, edges: &str, forbidden: &[&str]) {
 #[test]
 fn client_contains_no_server_code() {
     let server = [
+        "axum",
         "leptos",
+        "quorate v",
         "quorate-app",
+        "quorate-audit-log",
         "quorate-control",
         "quorate-database",
+        "quorate-demo",
         "quorate-driver",
+        "quorate-object-storage",
         "sqlx",
     ];
-    assert_independent("quorate-api", LIBRARY, &server);
-    assert_independent("quorate-ctl", LIBRARY, &server);
+    assert_independent("quorate-client", WITH_TESTS, &server);
 }
 
 #[test]

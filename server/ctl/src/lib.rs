@@ -1,8 +1,10 @@
-//! `quorate ctl`: the remote client. It uses only the REST API, and contains no code of the server.
+//! The client commands: `quorate ctl`, `login`, `logout`, and `audit verify` for files. They use only the REST API,
+//! contain no code of the server, and run on Linux and macOS.
 //!
 //! The commands of the server share its [`output`] and its [exit codes](Exit).
 
 mod activity;
+pub mod audit_verify;
 mod change;
 mod clusters;
 mod command;
@@ -16,6 +18,7 @@ pub mod output;
 mod plans;
 mod policy;
 mod preview;
+pub mod program;
 mod readiness;
 mod reboot;
 mod runner;
@@ -28,11 +31,9 @@ mod wait;
 mod watch;
 
 pub use self::{
-    command::CtlArgs,
     connection::ServerArgs,
     error::CtlError,
     exit::Exit,
-    login::{LoginArgs, LogoutArgs},
     plans::{
         display::{print_recovery_options, print_runbook},
         recovery::RecoveryArgs,

@@ -103,6 +103,14 @@ pub fn print_failure(text: &str) {
     write_error(&format!("{name} {}", plain_lines(text)));
 }
 
+/// Like [`print_failure`], for an error with its whole chain of causes.
+pub fn print_causes(error: &anyhow::Error) {
+    // Some errors, such as those of sqlx, quote their own cause.
+    let mut causes: Vec<String> = error.chain().map(ToString::to_string).collect();
+    causes.dedup_by(|cause, before| before.ends_with(cause.as_str()));
+    print_failure(&causes.join(": "));
+}
+
 fn write_error(text: &str) {
     let _ = progress::above(|| writeln!(io::stderr().lock(), "{text}"));
 }

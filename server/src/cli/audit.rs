@@ -13,7 +13,11 @@ use quorate_audit_verify::{
     note::VerifierKey,
 };
 use quorate_control::{Control, Export, Format, Language, generate_signing_key};
-use quorate_ctl::{Exit, output};
+use quorate_ctl::{
+    Exit,
+    audit_verify::{VerifyAuditArgs, entry_of},
+    output,
+};
 use quorate_model::{
     Timestamp,
     audit::{EntryKind, Filter, Outcome},
@@ -29,8 +33,6 @@ mod acknowledge;
 mod privacy;
 mod verify;
 
-pub use verify::public_keys;
-
 #[derive(Debug, Args)]
 pub struct AuditArgs {
     #[command(subcommand)]
@@ -44,7 +46,7 @@ enum AuditCommand {
     /// Export the log, or a part of it, to a file
     Export(ExportArgs),
     /// Verify a bundle, a ZIP file with a report, a proof, an export with its manifest, or a data directory
-    Verify(verify::VerifyAuditArgs),
+    Verify(VerifyAuditArgs),
     /// Create a proof that an entry is in the log
     Prove {
         /// Number of the entry
@@ -137,8 +139,8 @@ enum KeyCommand {
 
 impl AuditArgs {
     pub fn run(self) -> Exit {
-        if let AuditCommand::Verify(verify) = self.command {
-            return verify.run();
+        if let AuditCommand::Verify(arguments) = self.command {
+            return verify::run(arguments);
         }
         if let AuditCommand::Read(read) = self.command {
             return read.run();
@@ -230,7 +232,10 @@ impl ExportArgs {
         let bundle = export.bundle.take();
         write_export(&self.out, &mut export)?;
         if self.format != Format::Bundle {
-            write_new(&sibling(&self.out, "manifest"), export.manifest.as_bytes())?;
+            write_new(
+                &self.out.with_added_extension("manifest"),
+                export.manifest.as_bytes(),
+            )?;
         }
         if let Some(mut bundle) = bundle {
             // The report refers to it by this name.
@@ -269,17 +274,6 @@ fn has_content(path: &Path, export: &Export) -> bool {
         std::io::Result::Ok(digest.take("").sha256)
     };
     digest().is_ok_and(|found| found == export.sha256)
-}
-
-fn sibling(path: &Path, extension: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(".");
-    name.push(extension);
-    PathBuf::from(name)
-}
-
-fn entry_of(proof: &Path) -> PathBuf {
-    sibling(proof, "json")
 }
 
 /// Creates a file. Never overwrites an existing one, because it may be evidence.

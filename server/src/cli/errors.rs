@@ -3,7 +3,7 @@
 use quorate_control::ControlError;
 use quorate_ctl::{
     Exit,
-    output::{print_error, print_failure},
+    output::{print_causes, print_error, print_failure},
 };
 use quorate_domain::text::{CHECK_DATABASE, Platform};
 use rustix::process::getuid;
@@ -15,10 +15,7 @@ pub fn failed(error: &anyhow::Error) -> Exit {
     if let Some(error) = error.downcast_ref::<ConfigurationError>() {
         return misconfigured(error);
     }
-    // The errors of sqlx quote their own cause.
-    let mut causes: Vec<String> = error.chain().map(ToString::to_string).collect();
-    causes.dedup_by(|cause, before| before.ends_with(cause.as_str()));
-    print_failure(&causes.join(": "));
+    print_causes(error);
     match error.downcast_ref::<ControlError>() {
         Some(error @ (ControlError::Invalid { .. } | ControlError::NewerData(_))) => {
             print_error(format!("quorate: {}", error.problem().hint));

@@ -11,13 +11,12 @@ use std::{
 use anyhow::{Context as _, bail};
 use clap::Args;
 use quorate_control::{Restore, RestoreOptions, StorageSettings};
-use quorate_ctl::{Exit, output};
+use quorate_ctl::{Exit, audit_verify::public_keys, output};
 use quorate_domain::text::CONFIRM_RESTORE;
 use quorate_model::Timestamp;
 use quorate_object_storage::{BackupName, decrypt};
 
 use super::{
-    audit::public_keys,
     backup::{SqliteArgs, SqliteInstallation},
     privileges,
 };

@@ -124,11 +124,19 @@ impl LoginChange {
 }
 
 /// A user's shell, with a configuration directory of its own.
-struct Terminal(tempfile::TempDir);
+pub struct Terminal {
+    pub home: tempfile::TempDir,
+    program: PathBuf,
+}
 
 impl Terminal {
-    fn new() -> Self {
-        Self(tempfile::tempdir().unwrap())
+    pub fn new() -> Self {
+        Self::with_program(env!("CARGO_BIN_EXE_quorate").into())
+    }
+
+    pub fn with_program(program: PathBuf) -> Self {
+        let home = tempfile::tempdir().unwrap();
+        Self { home, program }
     }
 
     async fn signed_in(console: &Running, session: &str) -> Self {
@@ -145,7 +153,7 @@ impl Terminal {
     }
 
     /// Runs `line`, and decides about the code that it prints.
-    async fn answer(&self, line: &str, console: &Running, session: &str, word: &str) -> Child {
+    pub async fn answer(&self, line: &str, console: &Running, session: &str, word: &str) -> Child {
         let mut child = self.spawn(&[], line);
         let code = last_word(child.stdout.as_mut().unwrap(), "    ").await;
         assert_eq!(
@@ -156,9 +164,10 @@ impl Terminal {
     }
 
     fn spawn(&self, variables: &[(&str, &str)], line: &str) -> Child {
-        Command::new(env!("CARGO_BIN_EXE_quorate"))
+        Command::new(&self.program)
             .args(line.split(' '))
-            .env("XDG_CONFIG_HOME", self.0.path())
+            .current_dir(self.home.path())
+            .env("XDG_CONFIG_HOME", self.home.path())
             .env_remove("QUORATE_URL")
             .env_remove("QUORATE_TOKEN")
             .envs(variables.iter().copied())
@@ -170,12 +179,12 @@ impl Terminal {
             .unwrap()
     }
 
-    async fn expect(&self, code: i32, line: &str) -> String {
+    pub async fn expect(&self, code: i32, line: &str) -> String {
         exits_with(code, self.spawn(&[], line)).await
     }
 
     fn file(&self) -> PathBuf {
-        self.0.path().join("quorate/logins.json")
+        self.home.path().join("quorate/logins.json")
     }
 
     fn token(&self) -> Option<String> {
@@ -312,7 +321,7 @@ async fn running_command_goes_on_with_next_login_of_its_person() {
     std::fs::write(terminal.file(), saved.to_string()).unwrap();
     let warning = terminal.expect(0, "ctl clusters").await;
 
-    let script = terminal.0.path().join("job");
+    let script = terminal.home.path().join("job");
     let text = r#"echo started; while [ -e "$0" ]; do sleep 0.1; done"#;
     std::fs::write(&script, text).unwrap();
     let line = format!(

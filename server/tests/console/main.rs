@@ -37,6 +37,7 @@ mod groups;
 mod headers;
 mod health;
 mod killed_changes;
+mod laptop;
 mod listeners;
 mod load;
 mod login;

@@ -39,7 +39,8 @@ const QUICK_TARGETS: [&str; 7] = [
     "--exclude=quorate-test-console",
 ];
 /// What the default tier adds. Only `--full` and `--soak` build the other test programs.
-const DEFAULT_TARGETS: [&str; 7] = [
+const DEFAULT_TARGETS: [&str; 8] = [
+    "--test=client",
     "--test=cluster",
     "--test=console",
     "--test=contract",

@@ -12,14 +12,14 @@ use clap::Args;
 use futures::StreamExt as _;
 use quorate_audit_verify::note::VerifierKey;
 use quorate_control::{SNAPSHOT_DIRECTORY, installation_keys};
-use quorate_ctl::output;
+use quorate_ctl::{audit_verify::public_keys, output};
 use quorate_model::RestorableSnapshot;
 use quorate_object_storage::{
     Signature, SnapshotName, Storage, StorageError, StorageSettings, StoredSnapshot,
 };
 
 use crate::{
-    cli::{INSTALLED_CONFIGURATION, audit::public_keys, errors, privileges},
+    cli::{INSTALLED_CONFIGURATION, errors, privileges},
     configuration::Configuration,
 };
 

@@ -1,0 +1,323 @@
+//! `quorate audit verify` for files that Quorate has exported. It needs no server and no network.
+
+use std::{
+    fmt::Display,
+    fs::File,
+    io::{Read as _, Seek as _},
+    path::{Path, PathBuf},
+};
+
+use anyhow::Context as _;
+use clap::Args;
+use flate2::read::DeflateDecoder;
+use quorate_audit_verify::{
+    external_copies::ExternalCopies,
+    manifest::{Digesting, Manifest},
+    note::{SignedNote, VerifierKey, verifier_keys},
+    report::Report,
+    tlog_proof::{self, TlogProof},
+    verify::{self, TrustedInputs},
+};
+use rawzip::{FileReader, RECOMMENDED_BUFFER_SIZE, ZipArchive, ZipArchiveEntryWayfinder};
+
+use crate::{exit::Exit, output};
+
+#[derive(Debug, Args)]
+pub struct VerifyAuditArgs {
+    /// A bundle, a ZIP file with a report, a .tlog-proof, a .manifest, or a data directory
+    pub what: PathBuf,
+    /// Trusted public key, or a file with such keys; repeatable
+    #[arg(long = "key", value_name = "FILE|KEY")]
+    keys: Vec<String>,
+    /// External copies of the log: a file of checkpoints or entries, a log file of a syslog server, or
+    /// a folder with objects; repeatable
+    #[arg(long = "checkpoint", value_name = "FILE|FOLDER")]
+    checkpoints: Vec<PathBuf>,
+    /// For a proof: file with the entry [default: the proof's path with the extension .json]
+    #[arg(long, value_name = "FILE")]
+    entry: Option<PathBuf>,
+}
+
+impl VerifyAuditArgs {
+    /// The server's program verifies a data directory itself.
+    pub fn run(self) -> Exit {
+        if self.what.is_dir() {
+            return output::misused(&format!(
+                "{} is a directory. Name an exported file; to verify a data directory, run this command on the server",
+                self.what.display()
+            ));
+        }
+        self.check_file().unwrap_or_else(|error| {
+            output::print_causes(&error);
+            Exit::Failed
+        })
+    }
+
+    /// Reads the files of `--key` and `--checkpoint`.
+    pub fn trusted(&self) -> anyhow::Result<(Vec<VerifierKey>, ExternalCopies)> {
+        let keys = public_keys(&self.keys)?;
+        let mut copies = ExternalCopies::default();
+        for path in &self.checkpoints {
+            read_copies(path, &mut copies)?;
+        }
+        Ok((keys, copies))
+    }
+
+    fn check_file(&self) -> anyhow::Result<Exit> {
+        let (keys, copies) = self.trusted()?;
+        let known = TrustedInputs {
+            keys: &keys,
+            outside: &copies.checkpoints,
+        };
+        anyhow::ensure!(
+            copies.entries.is_empty(),
+            "copies of entries can only be compared with a data directory"
+        );
+        let mut file = open(&self.what)?;
+        let mut beginning = [0; 64];
+        let read = file.read(&mut beginning)?;
+        if tlog_proof::is_one(beginning.get(..read).unwrap_or_default()) {
+            return self.proof(&keys);
+        }
+        if is_zip(beginning.get(..read).unwrap_or_default()) {
+            return verify_zip(file, known);
+        }
+        if self
+            .what
+            .extension()
+            .is_some_and(|extension| extension == "manifest")
+        {
+            return self.manifest(&keys);
+        }
+        Ok(bundle(file, known))
+    }
+
+    fn proof(&self, keys: &[VerifierKey]) -> anyhow::Result<Exit> {
+        if keys.is_empty() {
+            return Ok(output::misused(
+                "to verify a proof, give the log's public key with --key",
+            ));
+        }
+        let path = self.entry.clone().unwrap_or_else(|| entry_of(&self.what));
+        let entry =
+            std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        // A line from records.jsonl may still have its newline.
+        let entry = entry.strip_suffix(b"\n").unwrap_or(&entry);
+        let checked = TlogProof::parse(&text(&self.what)?)
+            .and_then(|proof| proof.check(entry, keys).map(|_| proof));
+        let proof = match checked {
+            Ok(proof) => proof,
+            Err(error) => return Ok(not_proved(error)),
+        };
+        for key in proof.checkpoint.note.signers(keys).unwrap_or_default() {
+            output::print(format!("signed by  {}", key.key()));
+        }
+        let checkpoint = &proof.checkpoint.checkpoint;
+        output::print(format!(
+            "proved     {} is entry {} of the {} in {}",
+            path.display(),
+            proof.index + 1,
+            checkpoint.size,
+            checkpoint.origin
+        ));
+        Ok(Exit::Done)
+    }
+
+    /// Verifies an export that is not a bundle with its manifest.
+    fn manifest(&self, keys: &[VerifierKey]) -> anyhow::Result<Exit> {
+        if keys.is_empty() {
+            return Ok(output::misused(
+                "to verify a manifest, give the log's public key with --key",
+            ));
+        }
+        let export = self.what.with_extension("");
+        let name = export.display().to_string();
+        signed_export(&name, open(&export)?, &text(&self.what)?, keys)
+    }
+}
+
+fn bundle(file: File, known: TrustedInputs<'_>) -> Exit {
+    match verify::bundle(file, known) {
+        Ok(report) => print_report(&report),
+        Err(error) => not_proved(error),
+    }
+}
+
+/// Verifies an export with the note that names its digest.
+fn signed_export(
+    name: &str,
+    mut export: File,
+    manifest: &str,
+    keys: &[VerifierKey],
+) -> anyhow::Result<Exit> {
+    let mut digest = Digesting::new(std::io::sink());
+    std::io::copy(&mut export, &mut digest)?;
+    let found = digest.take("");
+    let note = SignedNote::parse(manifest);
+    let signers = note
+        .as_ref()
+        .map(|note| note.signers(keys).unwrap_or_default());
+    let manifest = note.as_ref().ok().and_then(Manifest::of);
+    let (Ok([_, ..]), Some(manifest)) = (signers.as_deref(), manifest) else {
+        return Ok(not_proved(
+            "the manifest is not signed by any of the given keys",
+        ));
+    };
+    let named = manifest
+        .files
+        .iter()
+        .any(|file| (file.bytes, file.sha256) == (found.bytes, found.sha256));
+    if !named {
+        let why = format!("{name} is not the file that the manifest describes");
+        return Ok(not_proved(why));
+    }
+    let entries = match manifest.filter.as_str() {
+        "{}" => format!("all {} entries", manifest.size),
+        filter => format!(
+            "{} of {} entries, filter {filter}",
+            manifest.entries, manifest.size
+        ),
+    };
+    output::print(format!(
+        "proved     {name} is the file that Quorate exported from {}: {entries}",
+        manifest.origin
+    ));
+    Ok(Exit::Done)
+}
+
+/// The file with the entry that belongs to a proof.
+pub fn entry_of(proof: &Path) -> PathBuf {
+    proof.with_added_extension("json")
+}
+
+fn text(path: &Path) -> anyhow::Result<String> {
+    std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+}
+
+fn open(path: &Path) -> anyhow::Result<File> {
+    File::open(path).with_context(|| format!("cannot open {}", path.display()))
+}
+
+fn not_proved(why: impl Display) -> Exit {
+    output::print_lines(format!("ERROR      {why}\nNOT PROVED"));
+    Exit::Failed
+}
+
+/// Reads a file, or every file in a folder.
+fn read_copies(path: &Path, copies: &mut ExternalCopies) -> anyhow::Result<()> {
+    let shown = || path.display().to_string();
+    if !path.is_dir() {
+        let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", shown()))?;
+        let read = copies.read(&String::from_utf8_lossy(&bytes));
+        return read.with_context(|| format!("{} contains no checkpoints and no entries", shown()));
+    }
+    let mut inside: Vec<PathBuf> = std::fs::read_dir(path)
+        .and_then(|all| all.map(|entry| entry.map(|entry| entry.path())).collect())
+        .with_context(|| format!("cannot read {}", shown()))?;
+    inside.sort();
+    for path in inside {
+        read_copies(&path, copies)?;
+    }
+    Ok(())
+}
+
+/// Prints the result of a verification, and returns its exit code.
+pub fn print_report(report: &Report) -> Exit {
+    output::print_lines(report.to_string());
+    if report.is_complete() {
+        Exit::Done
+    } else {
+        Exit::Failed
+    }
+}
+
+/// Each argument is a public key, or a file of such keys.
+pub fn public_keys(arguments: &[String]) -> anyhow::Result<Vec<VerifierKey>> {
+    let mut keys = Vec::new();
+    for key in arguments {
+        match VerifierKey::parse(key.trim()) {
+            Ok(key) => keys.push(key),
+            Err(_) => {
+                let some = verifier_keys(&text(Path::new(key))?);
+                keys.extend(some.with_context(|| format!("{key} contains no public key"))?);
+            }
+        }
+    }
+    anyhow::ensure!(
+        arguments.is_empty() || !keys.is_empty(),
+        "the given files contain no public key"
+    );
+    Ok(keys)
+}
+
+const DAMAGED: &str = "cannot read the ZIP file";
+
+/// Whether a file begins like a ZIP file.
+fn is_zip(beginning: &[u8]) -> bool {
+    beginning.starts_with(b"PK\x03\x04")
+}
+
+/// Verifies the bundle in a ZIP file, and that its report is the one that Quorate signed for this bundle.
+fn verify_zip(file: File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
+    let mut buffer = vec![0; RECOMMENDED_BUFFER_SIZE];
+    let archive = ZipArchive::from_file(file, &mut buffer).context(DAMAGED)?;
+    let mut found = Vec::new();
+    let mut entries = archive.entries(&mut buffer);
+    while let Some(entry) = entries.next_entry().context(DAMAGED)? {
+        let name = String::from_utf8_lossy(entry.file_path().as_ref()).into_owned();
+        found.push((name, entry.wayfinder()));
+    }
+    let unpacked = |ending: &str| -> anyhow::Result<(String, File)> {
+        let mut members = found
+            .iter()
+            .filter(|(name, _)| name.to_lowercase().ends_with(ending));
+        // A second report would not be checked.
+        let (Some((name, location)), None) = (members.next(), members.next()) else {
+            anyhow::bail!("the ZIP file must have exactly one {ending} file");
+        };
+        let file = unpack(&archive, *location).with_context(|| format!("cannot unpack {name}"))?;
+        Ok((name.clone(), file))
+    };
+    let (_, records) = unpacked(".tar")?;
+    let mut proof = match verify::bundle(records, known) {
+        Ok(proof) => proof,
+        Err(error) => return Ok(not_proved(error)),
+    };
+    let (name, report) = unpacked(".pdf")?;
+    let note = std::io::read_to_string(unpacked(".pdf.manifest")?.1)?;
+    let manifest = SignedNote::parse(&note).ok();
+    let is_of_bundle = |manifest: Manifest| {
+        Some(manifest.root) == proof.root
+            && manifest.filter == proof.filter.as_deref().unwrap_or("{}")
+    };
+    if proof.holds()
+        && !manifest
+            .as_ref()
+            .and_then(Manifest::of)
+            .is_some_and(is_of_bundle)
+    {
+        proof.fault(format!("{name} is not the report of this bundle"));
+    }
+    if known.keys.is_empty() {
+        proof.note(format!("{name} is only checked with --key"));
+    }
+    // Readers go by the last line, so nothing may follow a failure.
+    let exit = print_report(&proof);
+    if known.keys.is_empty() || !proof.is_complete() {
+        return Ok(exit);
+    }
+    signed_export(&name, report, &note, known.keys)
+}
+
+/// Unpacks a file to a temporary one, which disappears when closed.
+fn unpack(
+    archive: &ZipArchive<FileReader>,
+    location: ZipArchiveEntryWayfinder,
+) -> anyhow::Result<File> {
+    let entry = archive.get_entry(location)?;
+    let content = DeflateDecoder::new(entry.reader());
+    let mut file = tempfile::tempfile()?;
+    std::io::copy(&mut entry.verifying_reader(content), &mut file)?;
+    file.rewind()?;
+    Ok(file)
+}
