@@ -33,8 +33,8 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/raftio"
 
-	"quorate.dev/agent/dragonboat/role"
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // Version of the agent.

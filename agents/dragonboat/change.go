@@ -12,8 +12,8 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
-	"quorate.dev/agent/dragonboat/role"
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 const (

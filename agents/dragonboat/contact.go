@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 func (m *fakeLibrary) Ping(context.Context, string) error { return errors.ErrUnsupported }

@@ -8,32 +8,22 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/config"
 
-	agent "quorate.dev/agent/dragonboat"
-	"quorate.dev/agent/dragonboat/role"
-	"quorate.dev/agent/go/manual"
-	"quorate.dev/agent/go/protocol"
+	agent "unpublished.invalid/quorate/agents/dragonboat"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
+	"unpublished.invalid/quorate/agents/go/manual"
 )
 
 // A host has these before it embeds an agent.
 var (
 	program agent.Program
 	options agent.Options
-	hosts   []agent.Host
-	secret  string
 	ctx     = context.Background()
 )
 
-// The example from the manual.
+// The example from the package comment.
 func Example() {
 	var config config.NodeHostConfig
-	a, err := agent.New(program, agent.Options{
-		Program: "orders", Version: "4.2.0", Cluster: "orders-eu", Member: "host-1",
-		AgentAddress: "https://10.0.0.1:7000",
-		Records:      "/var/lib/orders/records",
-		Server:       protocol.Options{ChangeTokens: []protocol.Token{protocol.NewToken(secret)}},
-		Peer:         protocol.Peer{Token: secret},
-		Hosts:        hosts,
-	})
+	a, err := agent.New(program, options)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -48,11 +38,7 @@ func Example() {
 		log.Fatal(err)
 	}
 	go a.Run(ctx)
-	replicas, err := a.Assigned(ctx)
-	if err != nil {
-		log.Fatal(err)
-	}
-	outcomes, err := a.Start(ctx, replicas...)
+	outcomes, err := a.Start(ctx, role.Key{Shard: 1, Replica: 1})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -77,16 +63,6 @@ func ExampleRecover() {
 		Groups:       names,
 	})
 	log.Print(groups, nodeHost, err)
-}
-
-// The example from the package comment.
-func Example_inShort() {
-	a, err := agent.New(program, options)
-	if err != nil {
-		log.Fatal(err)
-	}
-	outcomes, err := a.Start(ctx, role.Key{Shard: 1, Replica: 1})
-	log.Print(outcomes, err)
 }
 
 func TestManualMatchesExample(t *testing.T) {

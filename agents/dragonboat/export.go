@@ -13,8 +13,8 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/raftpb"
 
-	"quorate.dev/agent/dragonboat/role"
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 const (

@@ -1,11 +1,8 @@
-module quorate.dev/agent/dragonboat
+module unpublished.invalid/quorate/agents/dragonboat
 
 go 1.25
 
-require (
-	github.com/lni/dragonboat/v4 v4.0.0-20250723143628-076c7f6497dc
-	quorate.dev/agent/go v0.0.0
-)
+require github.com/lni/dragonboat/v4 v4.0.0-20250723143628-076c7f6497dc
 
 require (
 	github.com/DataDog/zstd v1.4.5 // indirect
@@ -47,4 +44,7 @@ require (
 	golang.org/x/sys v0.34.0 // indirect
 )
 
-replace quorate.dev/agent/go => ../go
+// Importers ignore the replacement, and get this version by its tag.
+require unpublished.invalid/quorate/agents/go v0.1.0
+
+replace unpublished.invalid/quorate/agents/go => ../go

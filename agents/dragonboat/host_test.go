@@ -19,8 +19,8 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftio"
 
-	"quorate.dev/agent/dragonboat/role"
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // hostListener is the host's own listener. It must receive every event although the agent listens too.

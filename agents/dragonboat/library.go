@@ -13,7 +13,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
-	"quorate.dev/agent/dragonboat/role"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
 )
 
 // testedVersion is the revision of Dragonboat that this agent was written for and tested with.

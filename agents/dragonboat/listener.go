@@ -5,7 +5,7 @@ import (
 
 	"github.com/lni/dragonboat/v4/raftio"
 
-	"quorate.dev/agent/dragonboat/role"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
 )
 
 // maxQueuedEvents is the size of the event queue.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
-	"quorate.dev/agent/dragonboat/role"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/tools"
 
-	"quorate.dev/agent/dragonboat/role"
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // replicaGap separates a recovered replica's ID from those of members that were added after its data

@@ -12,7 +12,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // snapshotTimeout limits a snapshot. A large state machine may take longer; the outcome is then

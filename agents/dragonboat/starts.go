@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"quorate.dev/agent/dragonboat/role"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
 )
 
 // startsInterval is the first pause between two requests about a shard with a member that has not

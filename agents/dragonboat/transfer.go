@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // transferPoll is how often the leader is checked; a transfer takes 4 to 7 ms.

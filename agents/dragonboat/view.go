@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"quorate.dev/agent/dragonboat/role"
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // viewLimit limits the linearizable read behind a view. Without a quorum a read fails at once on a

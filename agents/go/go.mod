@@ -1,3 +1,3 @@
-module quorate.dev/agent/go
+module unpublished.invalid/quorate/agents/go
 
 go 1.25

@@ -3,8 +3,8 @@ package agent
 import (
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/protocol"
-	"quorate.dev/agent/hashicorp-raft/startup"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 // activity lists the last sign of life of every other member, with its source. A leader hears from

@@ -25,9 +25,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/protocol"
-	"quorate.dev/agent/hashicorp-raft/internal/applied"
-	"quorate.dev/agent/hashicorp-raft/startup"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/internal/applied"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 // Version of this agent.

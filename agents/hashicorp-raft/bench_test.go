@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/protocol"
-	agent "quorate.dev/agent/hashicorp-raft"
-	"quorate.dev/agent/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	agent "unpublished.invalid/quorate/agents/hashicorp-raft"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
 )
 
 // The bulk state of 10,000 groups and its deltas are measured in ../go/protocol:

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // enqueue is how long the library may take to accept a change; it waits while an earlier one is

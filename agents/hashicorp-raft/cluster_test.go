@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"quorate.dev/agent/go/protocol"
-	"quorate.dev/agent/hashicorp-raft/example/command"
-	"quorate.dev/agent/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/command"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
 )
 
 type nodeOptions = node.Options

@@ -21,9 +21,9 @@ import (
 	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 
-	"quorate.dev/agent/go/cost"
-	"quorate.dev/agent/go/protocol"
-	agent "quorate.dev/agent/hashicorp-raft"
+	"unpublished.invalid/quorate/agents/go/cost"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	agent "unpublished.invalid/quorate/agents/hashicorp-raft"
 )
 
 // BenchmarkAgentCost measures a program of three nodes that syncs every write to disk: without the

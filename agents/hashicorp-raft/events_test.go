@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // listener records an event stream.

@@ -9,56 +9,28 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/manual"
-	"quorate.dev/agent/go/protocol"
-	agent "quorate.dev/agent/hashicorp-raft"
-	"quorate.dev/agent/hashicorp-raft/startup"
+	"unpublished.invalid/quorate/agents/go/manual"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	agent "unpublished.invalid/quorate/agents/hashicorp-raft"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 // A host has these before it embeds an agent.
 var (
-	myFSM              raft.FSM
-	myTransport        raft.Transport
-	config             = raft.DefaultConfig()
-	logs               raft.LogStore
-	stable             raft.StableStore
-	snapshots          raft.SnapshotStore
-	dataDir            string
-	secret, readSecret string
-	mux                = http.NewServeMux()
-	read               http.Handler
-	handlers           interface {
+	myFSM       raft.FSM
+	myTransport raft.Transport
+	config      = raft.DefaultConfig()
+	logs        raft.LogStore
+	stable      raft.StableStore
+	snapshots   raft.SnapshotStore
+	dataDir     string
+	secret      string
+	mux         = http.NewServeMux()
+	read        http.Handler
+	handlers    interface {
 		Restart(changed []string, everything bool)
 	}
 )
-
-// The example from the manual.
-func Example() {
-	watched := agent.Watch(myFSM, myTransport)
-	r, err := raft.NewRaft(config, watched.FSM, logs, stable, snapshots, watched.Transport)
-	if err != nil {
-		log.Fatal(err)
-	}
-	a, err := agent.New(r, watched, agent.Options{
-		Member:       config.LocalID,
-		Program:      "orders 4.2.0",
-		ClusterID:    "orders-eu",
-		Snapshots:    snapshots,
-		Directory:    filepath.Join(dataDir, "agent"),
-		AgentAddress: agent.PortOffset("https", 10),
-		Peer:         protocol.Peer{Token: secret},
-		Server: protocol.Options{
-			ReadTokens:   []protocol.Token{protocol.NewToken(readSecret)},
-			ChangeTokens: []protocol.Token{protocol.NewToken(secret)},
-		},
-	})
-	if err != nil {
-		log.Fatal(err)
-	}
-	mux.Handle(protocol.Base+"/", a.Handler())
-	address, err := a.Listen("127.0.0.1:7000", nil)
-	log.Print(address, err)
-}
 
 // The recovery from the manual.
 func ExampleRecover() {
@@ -72,7 +44,7 @@ func ExampleRecover() {
 }
 
 // The example from the package comment.
-func Example_inShort() {
+func Example() {
 	watched := agent.Watch(myFSM, myTransport)
 	r, err := raft.NewRaft(config, watched.FSM, logs, stable, snapshots, watched.Transport)
 	if err != nil {

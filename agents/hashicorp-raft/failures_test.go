@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/protocol"
-	"quorate.dev/agent/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
 )
 
 func TestMemberFailsDuringEachChange(t *testing.T) {

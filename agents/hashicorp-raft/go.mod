@@ -1,4 +1,4 @@
-module quorate.dev/agent/hashicorp-raft
+module unpublished.invalid/quorate/agents/hashicorp-raft
 
 go 1.25
 
@@ -7,7 +7,6 @@ require (
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	go.etcd.io/bbolt v1.3.5
-	quorate.dev/agent/go v0.0.0
 )
 
 require (
@@ -23,4 +22,7 @@ require (
 	golang.org/x/sys v0.13.0 // indirect
 )
 
-replace quorate.dev/agent/go => ../go
+// Importers ignore the replacement, and get this version by its tag.
+require unpublished.invalid/quorate/agents/go v0.1.0
+
+replace unpublished.invalid/quorate/agents/go => ../go

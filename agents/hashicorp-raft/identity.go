@@ -1,6 +1,6 @@
 package agent
 
-import "quorate.dev/agent/go/protocol"
+import "unpublished.invalid/quorate/agents/go/protocol"
 
 const implementation = "hashicorp-raft"
 

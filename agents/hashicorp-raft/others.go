@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/protocol"
-	"quorate.dev/agent/hashicorp-raft/startup"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 var _ startup.Others = (*Agent)(nil)

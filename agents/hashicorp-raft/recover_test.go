@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"quorate.dev/agent/go/protocol"
-	agent "quorate.dev/agent/hashicorp-raft"
-	"quorate.dev/agent/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	agent "unpublished.invalid/quorate/agents/hashicorp-raft"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
 )
 
 // download saves a snapshot of a node and returns its file.

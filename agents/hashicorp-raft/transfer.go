@@ -7,7 +7,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // pollInterval is how often a condition is checked while waiting for it.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/protocol"
-	"quorate.dev/agent/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
 )
 
 // agrees compares an agent's report with Raft's own state.

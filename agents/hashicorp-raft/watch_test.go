@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	agent "quorate.dev/agent/hashicorp-raft"
+	agent "unpublished.invalid/quorate/agents/hashicorp-raft"
 )
 
 // counts is a state machine that counts its entries.

@@ -3,6 +3,9 @@
 //! All messages go to stderr. stdout is reserved for the program that runs (`demo`) or for the
 //! final line with the counts (`test`).
 
+mod address;
+#[cfg(test)]
+mod agents;
 mod bench;
 mod bundle;
 mod check;
@@ -62,6 +65,7 @@ usage: cargo xtask COMMAND
   docs            build the documentation as a searchable site in target/docs
                   (--serve: also serve it on this machine, and rebuild it after each change)
   pictures        build, then take the pictures in docs/pictures
+  address URL     set the public address of the repository in all files
 
 Missing tools are installed in target/tools.";
 
@@ -102,6 +106,7 @@ fn run(command: &str, rest: &[String]) -> anyhow::Result<ExitCode> {
         ("lab", arguments) => lab::run(&workspace, arguments),
         ("bench", arguments) => bench::run(&workspace, arguments),
         ("pictures", _) => pictures::run(&workspace, rest).map(|()| ExitCode::SUCCESS),
+        ("address", [url]) => address::set(&workspace, url).map(|()| ExitCode::SUCCESS),
         ("fuzz", arguments) => fuzz::run(&workspace, arguments),
         ("" | "help" | "--help" | "-h", []) => {
             eprintln!("{USAGE}");

@@ -27,6 +27,15 @@ impl Workspace {
         Ok(Self { root, target })
     }
 
+    /// Another checkout, with the same tools.
+    #[cfg(test)]
+    pub fn with_root(&self, root: &Path) -> Self {
+        Self {
+            root: root.to_owned(),
+            target: self.target.clone(),
+        }
+    }
+
     pub fn root(&self) -> &Path {
         &self.root
     }

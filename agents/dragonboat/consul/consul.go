@@ -18,7 +18,7 @@ import (
 	"strings"
 	"time"
 
-	"quorate.dev/agent/dragonboat/role"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
 )
 
 // maxResponse limits the size of a response: 100,000 replicas of 300 bytes.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"quorate.dev/agent/dragonboat/consul/standin"
-	"quorate.dev/agent/dragonboat/role"
+	"unpublished.invalid/quorate/agents/dragonboat/consul/standin"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
 )
 
 var key = role.Key{Shard: 7, Replica: 4}

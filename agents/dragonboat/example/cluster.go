@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"quorate.dev/agent/dragonboat/consul/standin"
+	"unpublished.invalid/quorate/agents/dragonboat/consul/standin"
 )
 
 const voters, spares = 3, 1

@@ -19,10 +19,10 @@ import (
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/logger"
 
-	agent "quorate.dev/agent/dragonboat"
-	"quorate.dev/agent/dragonboat/consul"
-	"quorate.dev/agent/dragonboat/role"
-	"quorate.dev/agent/go/protocol"
+	agent "unpublished.invalid/quorate/agents/dragonboat"
+	"unpublished.invalid/quorate/agents/dragonboat/consul"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // settings are the command-line options of one host.

@@ -10,7 +10,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/logger"
 
-	agent "quorate.dev/agent/dragonboat"
+	agent "unpublished.invalid/quorate/agents/dragonboat"
 )
 
 // recoveryCommand has the options that the host's data depends on, and no token: it is published.

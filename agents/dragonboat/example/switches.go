@@ -12,7 +12,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"github.com/lni/dragonboat/v4/client"
 
-	"quorate.dev/agent/dragonboat/role"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
 )
 
 // newTestRoutes inject faults and report Dragonboat's own state. They bypass the agent and its rules.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 func TestAccident23PromotedReplicaRestarts(t *testing.T) {

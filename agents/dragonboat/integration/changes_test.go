@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // checkAgent waits until the report of a host's agent matches Dragonboat's own state.

@@ -21,8 +21,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate.dev/agent/dragonboat/consul/standin"
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/dragonboat/consul/standin"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 const (

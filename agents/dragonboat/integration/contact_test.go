@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 func TestLeaderReportsFrozenAndKilledHosts(t *testing.T) {

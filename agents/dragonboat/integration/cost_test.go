@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"quorate.dev/agent/go/cost"
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/cost"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // BenchmarkAgentCost compares four clusters of three hosts with 200 groups: two without the agent, one

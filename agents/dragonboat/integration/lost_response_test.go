@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // maxChangeTime is the maximum duration of a change, successful or not.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // view returns the group's view from the host's agent.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // recoveryOf returns a function that runs the command that a host publishes, and returns its output.

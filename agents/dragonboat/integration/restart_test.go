@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"quorate.dev/agent/dragonboat/role"
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/dragonboat/role"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // records is the folder where a host stores how its replicas joined.

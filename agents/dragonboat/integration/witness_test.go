@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // startClusterWithWitness starts three hosts and, on a fourth, a witness of the default group. The

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // nodesProgram is the environment variable with the path of the program whose nodes are measured.

@@ -8,7 +8,8 @@ import (
 )
 
 // IsCompiled fails if a manual shows a line of Go that the example does not contain. It checks the
-// Go blocks of a page (```go) and the indented lines of a package comment.
+// Go blocks of a page (```go) and the indented lines of a package comment. It skips complete programs,
+// because xtask's tests run those.
 func IsCompiled(t *testing.T, example string, manuals ...string) {
 	t.Helper()
 	compiled := lines(t, example, func(string) bool { return true })
@@ -34,6 +35,7 @@ func shown(t *testing.T, manual string) []string {
 			inside = line == "```go"
 			return false
 		}
+		inside = inside && line != "package main"
 		return inside || strings.HasPrefix(line, "//\t")
 	})
 }

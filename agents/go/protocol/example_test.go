@@ -4,7 +4,7 @@ import (
 	"log"
 	"net/http"
 
-	"quorate.dev/agent/go/protocol"
+	"unpublished.invalid/quorate/agents/go/protocol"
 )
 
 // Serves the agent protocol for a Raft library. The package comment describes how the adapter updates

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"os"
 
-	"quorate.dev/agent/hashicorp-raft/example/command"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/command"
 )
 
 func main() {

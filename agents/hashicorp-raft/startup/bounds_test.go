@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"quorate.dev/agent/hashicorp-raft/example/node"
-	"quorate.dev/agent/hashicorp-raft/startup"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 func TestTooManyChangesReportEverything(t *testing.T) {

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/hashicorp-raft/internal/applied"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/internal/applied"
 )
 
 // Phase is the startup phase of a node.

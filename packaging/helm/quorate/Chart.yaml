@@ -1,6 +1,7 @@
 apiVersion: v2
 name: quorate
 description: Admin console for Raft clusters
+home: https://unpublished.invalid/quorate
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -41,6 +41,7 @@ pub fn build(contents: &Contents, compression: Compression) -> anyhow::Result<Ve
             "Labels": {
                 "org.opencontainers.image.title": "Quorate",
                 "org.opencontainers.image.description": "Admin console for Raft clusters",
+                "org.opencontainers.image.source": "https://unpublished.invalid/quorate",
                 "org.opencontainers.image.version": VERSION,
                 "org.opencontainers.image.licenses": "Apache-2.0",
             },

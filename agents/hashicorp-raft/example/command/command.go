@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"quorate.dev/agent/hashicorp-raft/example/measure"
-	"quorate.dev/agent/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/measure"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
 )
 
 // Run runs one command until it ends or the process receives a signal.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/hashicorp-raft/example/node"
-	"quorate.dev/agent/hashicorp-raft/startup"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 // trial is one combination of conditions.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/hashicorp-raft/startup"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 // machine is the replicated state: keys and values. Apply can be frozen or slowed down, because a

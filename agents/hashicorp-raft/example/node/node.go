@@ -21,10 +21,10 @@ import (
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"quorate.dev/agent/go/protocol"
-	agent "quorate.dev/agent/hashicorp-raft"
-	"quorate.dev/agent/hashicorp-raft/example/cuts"
-	"quorate.dev/agent/hashicorp-raft/startup"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	agent "unpublished.invalid/quorate/agents/hashicorp-raft"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/cuts"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 // Options of a node.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	agent "quorate.dev/agent/hashicorp-raft"
-	"quorate.dev/agent/hashicorp-raft/startup"
+	agent "unpublished.invalid/quorate/agents/hashicorp-raft"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 // Recover makes a stopped node the only voter, from its own data or, if it is not empty, from snapshotFile.

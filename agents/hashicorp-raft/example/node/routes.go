@@ -10,9 +10,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quorate.dev/agent/go/protocol"
-	agent "quorate.dev/agent/hashicorp-raft"
-	"quorate.dev/agent/hashicorp-raft/startup"
+	"unpublished.invalid/quorate/agents/go/protocol"
+	agent "unpublished.invalid/quorate/agents/hashicorp-raft"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
 // Faults are the fault switches of a node; missing ones are off.

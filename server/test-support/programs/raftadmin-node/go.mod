@@ -1,4 +1,4 @@
-module quorate.dev/test/raftadmin-cluster
+module unpublished.invalid/quorate/server/test-support/programs/raftadmin-node
 
 go 1.25
 
@@ -9,7 +9,6 @@ require (
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	google.golang.org/grpc v1.67.3
 	google.golang.org/protobuf v1.35.2
-	quorate.dev/agent/hashicorp-raft v0.0.0
 )
 
 require (
@@ -30,7 +29,10 @@ require (
 	google.golang.org/genproto/googleapis/rpc v0.0.0-20240814211410-ddb44dafa142 // indirect
 )
 
+// On its own line, so that the order of the others does not depend on the address.
+require unpublished.invalid/quorate/agents/hashicorp-raft v0.0.0
+
 replace (
-	quorate.dev/agent/go => ../../../../agents/go
-	quorate.dev/agent/hashicorp-raft => ../../../../agents/hashicorp-raft
+	unpublished.invalid/quorate/agents/go => ../../../../agents/go
+	unpublished.invalid/quorate/agents/hashicorp-raft => ../../../../agents/hashicorp-raft
 )

@@ -15,7 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 	"google.golang.org/grpc"
-	"quorate.dev/agent/hashicorp-raft/example/cuts"
+
+	"unpublished.invalid/quorate/agents/hashicorp-raft/example/cuts"
 )
 
 type options struct {
