@@ -48,7 +48,12 @@ fn documents() -> Vec<Document> {
     for dir in ["docs", "agents"] {
         files(&repository().join(dir), &[".md"], &mut found);
     }
-    for name in ["README.md", "CONTRIBUTING.md", "CHANGELOG.md"] {
+    for name in [
+        "README.md",
+        "CONTRIBUTING.md",
+        "CHANGELOG.md",
+        "SECURITY.md",
+    ] {
         found.push(repository().join(name));
     }
     let document = |path: &PathBuf| Document {
