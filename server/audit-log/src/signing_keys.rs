@@ -41,6 +41,15 @@ pub fn sign(log: &Log, text: &str) -> Result<String, LogError> {
     Ok(SignedNote::sign(text, &log.keys.read()?).map_err(|_| Trouble::KeyGone)?)
 }
 
+/// Like [`sign`], for the data directory of a log that is not open.
+///
+/// # Errors
+/// `Unavailable`.
+pub fn sign_in_directory(directory: &Path, text: &str) -> Result<String, LogError> {
+    let keys = KeyFile::of(directory).read()?;
+    Ok(SignedNote::sign(text, &keys).map_err(|_| Trouble::KeyGone)?)
+}
+
 /// The public keys of this installation: those that sign now, and those that ever signed the log.
 ///
 /// # Errors
@@ -64,10 +73,7 @@ pub async fn trusted_in(directory: &Path) -> Result<Vec<VerifierKey>, LogError> 
             Vec::new()
         });
     } else if file.exists() {
-        // Without this file, nobody has the log open. SQLite would create it, and fail in a read-only directory.
-        let is_closed = !directory.join(format!("{AUDIT_FILE}-wal")).exists();
-        let options = sqlite::read_only(&file).immutable(is_closed);
-        let connection = sqlite::connect(&options).await;
+        let connection = sqlite::connect(&sqlite::without_traces(&file)).await;
         let mut connection = connection.map_err(LogError::unavailable)?;
         former = checkpoints::keys(&mut connection).await?;
         let _closed_anyway = connection.close().await;

@@ -1,5 +1,5 @@
 //! Backups of an installation with SQLite, while its server runs. The modules below also restore an
-//! installation, move it to PostgreSQL, and let a standby take it over.
+//! installation, upgrade it, move it to PostgreSQL, and let a standby take it over.
 //!
 //! Each database is copied in one transaction, the store before the audit log. The log is written first and
 //! only grows, so its copy has every entry and checkpoint that the copy of the store refers to. That is the
@@ -19,7 +19,10 @@ use quorate_database::{
     Postgres, Reserve, free_bytes, private_directory, private_file, query, replace_file, sqlite,
 };
 use quorate_domain::text;
-use quorate_model::audit::{AuditAction, EntryKind, Outcome};
+use quorate_model::{
+    Timestamp,
+    audit::{AuditAction, EntryKind, Outcome},
+};
 use quorate_object_storage::{BackupName, Digest, Recipients, StorageSettings};
 use serde_json::json;
 
@@ -33,6 +36,7 @@ pub(crate) mod database_move;
 pub(crate) mod instances;
 pub(crate) mod restore;
 pub(crate) mod schedule;
+pub(crate) mod upgrade;
 
 use archive::{BackupManifest, DATABASES, SMALL_FILES};
 use schedule::BackupSchedule;
@@ -141,18 +145,9 @@ impl Backups {
             installation: self.installation().await?,
             is_encrypted: recipients.is_some(),
         };
-        self.copy_files(work.path()).await?;
-        let folder = work.path().to_owned();
-        let log = self.core.log.clone();
-        let at = name.at;
-        let mut file = folder.join("archive");
-        let packed = file.clone();
-        let mut digest = blocking(move || {
-            let manifest = BackupManifest::of(&folder, at).map_err(ControlError::file(&folder))?;
-            let note = signing_keys::sign(&log, &manifest.text())?;
-            archive::pack(&folder, &manifest, &note, &packed).map_err(ControlError::file(&packed))
-        })
-        .await?;
+        // A good backup must not be displaced by one of a damaged or replaced store.
+        self.core.files.check(&self.database).await?;
+        let (mut file, mut digest) = create_archive(&self.core.data_dir, work, name.at).await?;
         if let Some(recipients) = recipients {
             let encrypted = file.with_extension("age");
             let done = recipients.encrypt(&file, &digest, &encrypted).await;
@@ -192,39 +187,56 @@ impl Backups {
         let log = keys.first().map_or("", |key| key.key().name.as_str());
         Ok(format!("{:.12}", Digest::of(log.as_bytes()).sha256))
     }
+}
 
-    async fn copy_files(&self, folder: &Path) -> Result<()> {
-        let directory = &self.core.data_dir;
-        // A good backup must not be displaced by one of a damaged or replaced store.
-        self.core.files.check(&self.database).await?;
-        let files = DATABASES.map(|name| [name.to_owned(), format!("{name}-wal")]);
-        let sizes = files.into_iter().flatten();
-        let size: u64 = sizes
-            .map(|name| {
-                directory
-                    .join(name)
-                    .metadata()
-                    .map_or(0, |metadata| metadata.len())
-            })
-            .sum();
-        require_room(directory, size.saturating_mul(2))?;
-        for (name, doing) in [
-            (STORE_FILE, "copying quorate.db"),
-            (AUDIT_FILE, "copying the audit log"),
-        ] {
-            let copied = copy_database(&directory.join(name), &folder.join(name)).await;
-            copied.map_err(|source| ControlError::Store { doing, source })?;
-        }
-        // After the log, so that the key of its newest checkpoint is among them.
-        for name in SMALL_FILES {
-            let file = directory.join(name);
-            match File::open(&file).and_then(|content| replace_file(&folder.join(name), content)) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                copied => copied.map_err(ControlError::file(&file))?,
-            }
-        }
-        Ok(())
+/// Copies the installation in `directory` into a signed archive in `work`. Needs no open store or log.
+async fn create_archive(
+    directory: &Path,
+    work: &WorkFolder,
+    at: Timestamp,
+) -> Result<(PathBuf, Digest)> {
+    copy_files(directory, work.path()).await?;
+    let directory = directory.to_owned();
+    let folder = work.path().to_owned();
+    blocking(move || {
+        let manifest = BackupManifest::of(&folder, at).map_err(ControlError::file(&folder))?;
+        let note = signing_keys::sign_in_directory(&directory, &manifest.text())?;
+        let file = folder.join("archive");
+        let digest = archive::pack(&folder, &manifest, &note, &file);
+        let digest = digest.map_err(ControlError::file(&file))?;
+        Ok((file, digest))
+    })
+    .await
+}
+
+async fn copy_files(directory: &Path, folder: &Path) -> Result<()> {
+    let files = DATABASES.map(|name| [name.to_owned(), format!("{name}-wal")]);
+    let sizes = files.into_iter().flatten();
+    let size: u64 = sizes
+        .map(|name| {
+            directory
+                .join(name)
+                .metadata()
+                .map_or(0, |metadata| metadata.len())
+        })
+        .sum();
+    require_room(directory, size.saturating_mul(2))?;
+    for (name, doing) in [
+        (STORE_FILE, "copying quorate.db"),
+        (AUDIT_FILE, "copying the audit log"),
+    ] {
+        let copied = copy_database(&directory.join(name), &folder.join(name)).await;
+        copied.map_err(|source| ControlError::Store { doing, source })?;
     }
+    // After the log, so that the key of its newest checkpoint is among them.
+    for name in SMALL_FILES {
+        let file = directory.join(name);
+        match File::open(&file).and_then(|content| replace_file(&folder.join(name), content)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            copied => copied.map_err(ControlError::file(&file))?,
+        }
+    }
+    Ok(())
 }
 
 /// Blocks no writer. The copy has no free pages, and so nothing that was erased.

@@ -15,6 +15,7 @@ pub(crate) mod anchor;
 pub(crate) mod current;
 pub(crate) mod data;
 pub(crate) mod data_files;
+pub(crate) mod data_version;
 pub(crate) mod database;
 pub(crate) mod error;
 pub(crate) mod issue;

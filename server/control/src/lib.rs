@@ -68,6 +68,7 @@ use base::{
 };
 pub use base::{
     data::{ChangeParameters, Page},
+    data_version::DataVersion,
     database::is_running,
     error::{ControlError, Result},
 };

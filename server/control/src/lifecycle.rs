@@ -22,7 +22,10 @@ use crate::{
             SessionTable, TokenTable,
         },
     },
-    base::{anchor, anchor::AnchorTable, data_files::DataFiles, refusals},
+    backups::upgrade,
+    base::{
+        anchor, anchor::AnchorTable, data_files::DataFiles, data_version::DataVersion, refusals,
+    },
     changes::{cache::ChangeCache, running, store::ChangeTable},
     housekeeping,
     monitor::{
@@ -52,7 +55,7 @@ impl Control {
     /// left open, and starts one poll loop per cluster.
     ///
     /// # Errors
-    /// `AlreadyRunning`, `File`, `Store`, `AuditUnavailable`, and `Invalid` for a `join_allowed`
+    /// `AlreadyRunning`, `IncompatibleData`, `File`, `Store`, `AuditUnavailable`, and `Invalid` for a `join_allowed`
     /// entry that is neither an address nor a network.
     pub async fn start(settings: Settings) -> Result<Self> {
         let control = Box::pin(Self::start_watching(settings)).await?;
@@ -133,7 +136,7 @@ impl Control {
     /// Opens only store, accounts and tokens: for commands on Quorate's own machine.
     ///
     /// # Errors
-    /// `File`, `Store`, `AuditUnavailable`.
+    /// `IncompatibleData`, `File`, `Store`, `AuditUnavailable`, and `Invalid` for data of an earlier version.
     pub async fn offline(data_dir: PathBuf) -> Result<Self> {
         let open = || Box::pin(Self::open(Settings::offline(data_dir.clone()), None));
         let mut opened = open().await;
@@ -157,7 +160,14 @@ impl Control {
         lock: Option<ServerLock>,
     ) -> Result<(Self, events::StoreQueue)> {
         let (lock, lease) = lock.map(|lock| (lock.file, lock.lease)).unzip();
-        let database = Database::open(&settings.data_dir, lease.flatten()).await?;
+        let lease = lease.flatten();
+        let version = DataVersion::of(&settings.data_dir).await?;
+        if lock.is_none() {
+            version.require_current()?;
+        } else if version.is_outdated() {
+            Box::pin(upgrade::begin(&settings.data_dir, &version, lease.as_ref())).await?;
+        }
+        let database = Database::open(&settings.data_dir, lease).await?;
         if lock.is_some() {
             database.check().await?;
             unreadable::set_aside(&database, &settings.data_dir).await?;

@@ -11,8 +11,8 @@ use std::{
 };
 
 use quorate_database::{
-    Connection, Document, FromValue as _, NewerData, Query, Value as Stored, query, query_as,
-    query_scalar,
+    Connection, Document, FromValue as _, IncompatibleData, Query, Value as Stored, query,
+    query_as, query_scalar,
 };
 use quorate_model::{
     Change, Event, Grant, Installation, Maintenance, Membership, Plan, RestoreTest, UnreadableKind,
@@ -40,7 +40,7 @@ struct Column {
     name: &'static str,
     /// The SQL value that replaces an unreadable one; `None` deletes the row.
     replacement: Option<&'static str>,
-    refuse_newer: fn(&[u8]) -> Result<(), NewerData>,
+    refuse_newer: fn(&[u8]) -> Result<(), IncompatibleData>,
     decode: fn(&str) -> serde_json::Result<()>,
 }
 
@@ -274,6 +274,8 @@ mod tests {
         "name",
         "person",
         "accounts.password",
+        "applied_migrations.checksum",
+        "applied_migrations.program",
         "break_glass.reason",
         "changes.state",
         "cluster_states.state",

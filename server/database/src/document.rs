@@ -7,7 +7,7 @@ use serde::{
     de::{DeserializeOwned, Error as _, IgnoredAny},
 };
 
-use crate::{NewerData, replace_file};
+use crate::{IncompatibleData, replace_file};
 
 /// A type that is stored as JSON. Implement it only with [`documents!`](crate::documents).
 ///
@@ -51,11 +51,18 @@ pub trait Document<Owner>: Serialize + DeserializeOwned {
 
     /// # Errors
     /// If it has a newer version. A damaged document passes.
-    fn refuse_newer(stored: &[u8]) -> Result<(), NewerData> {
+    fn refuse_newer(stored: &[u8]) -> Result<(), IncompatibleData> {
         let Ok(envelope) = serde_json::from_slice::<Envelope<IgnoredAny>>(stored) else {
             return Ok(());
         };
-        NewerData::refuse(Self::NAME, envelope.version.into(), Self::VERSION.into())
+        if envelope.version <= Self::VERSION {
+            return Ok(());
+        }
+        Err(IncompatibleData::NewerDocument {
+            name: Self::NAME,
+            found: envelope.version.into(),
+            known: Self::VERSION.into(),
+        })
     }
 }
 

@@ -32,9 +32,12 @@ pub use postgres::{
 };
 pub use query::{Executor, Query, QueryBuilder, query, query_as, query_scalar};
 pub use reserve::Reserve;
-pub use schema::{Guard, Migration, Schema};
+pub use schema::{Guard, Migration, Schema, SchemaState};
 pub use state_files::StateFiles;
 pub use value::{FromRow, FromValue, SqlRow, TextList, ToValue, Value};
+
+/// The version of Quorate, which each applied migration records.
+pub const PROGRAM_VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// Another process (a command next to the running server) may hold the write lock for a short time.
 pub const BUSY_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
@@ -64,29 +67,48 @@ pub fn unsigned(value: i64) -> u64 {
     u64::try_from(value).unwrap_or(0)
 }
 
-/// Stored data has a version number that this program does not know.
+/// Stored data that this program must not use.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error(
-    "a newer version of Quorate saved this data ({name}, version {found}). This one reads up to version {known}"
-)]
-pub struct NewerData {
-    /// The name of the schema or document.
-    name: &'static str,
-    found: u64,
-    known: u64,
+pub enum IncompatibleData {
+    #[error(
+        "a newer version of Quorate saved this data ({name}, version {found}). This one reads up to version {known}"
+    )]
+    NewerDocument {
+        name: &'static str,
+        found: u64,
+        known: u64,
+    },
+    #[error(
+        "a newer version of Quorate ({program}) has converted this data ({name}, version {found}). This one ({}) reads up to version {known}",
+        PROGRAM_VERSION
+    )]
+    NewerSchema {
+        name: &'static str,
+        found: u64,
+        known: u64,
+        program: String,
+    },
+    /// A migration was edited after it had been applied.
+    #[error(
+        "a development build of Quorate created this data: the tables of its {name} differ from those of this version ({})",
+        PROGRAM_VERSION
+    )]
+    OtherSchema { name: &'static str },
 }
 
-impl NewerData {
-    fn refuse(name: &'static str, found: u64, known: u64) -> Result<(), Self> {
-        if found > known {
-            return Err(Self { name, found, known });
+impl IncompatibleData {
+    /// `None` if `error` has another cause.
+    #[must_use]
+    pub fn of(error: &sqlx::Error) -> Option<&Self> {
+        match error {
+            sqlx::Error::Configuration(cause) => cause.downcast_ref(),
+            _ => None,
         }
-        Ok(())
     }
 }
 
-impl From<NewerData> for sqlx::Error {
-    fn from(error: NewerData) -> Self {
+impl From<IncompatibleData> for sqlx::Error {
+    fn from(error: IncompatibleData) -> Self {
         Self::Configuration(Box::new(error))
     }
 }

@@ -34,6 +34,16 @@ pub fn read_only(file: &Path) -> SqliteConnectOptions {
         .busy_timeout(BUSY_TIMEOUT)
 }
 
+/// Like [`read_only`], for a short read that leaves no file behind, and works in a read-only directory.
+#[must_use]
+pub fn without_traces(file: &Path) -> SqliteConnectOptions {
+    let mut write_ahead = file.as_os_str().to_owned();
+    write_ahead.push("-wal");
+    // Without that file, no process has the database open. Even a reader would create it, unless it treats
+    // the database as immutable.
+    read_only(file).immutable(!Path::new(&write_ahead).exists())
+}
+
 /// # Errors
 /// An error of the database.
 pub async fn connect(options: &SqliteConnectOptions) -> sqlx::Result<Connection> {

@@ -12,8 +12,8 @@ use clap::Args;
 use futures::future::join_all;
 use line::{CheckLine, CheckMark};
 use quorate_control::{
-    ClusterDiagnosis, ControlError, NotificationReceiver, OfflineReadiness, ReadinessSettings,
-    StorageSettings, diagnose, unreadable_work, unusual_join_rules,
+    ClusterDiagnosis, ControlError, DataVersion, NotificationReceiver, OfflineReadiness,
+    ReadinessSettings, StorageSettings, diagnose, unreadable_work, unusual_join_rules,
 };
 use quorate_ctl::{Exit, output};
 use quorate_model::{ClusterReadiness, ReadinessCode, ReadinessState};
@@ -197,10 +197,20 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
             "That needs a copy in a file on another disk, or in object storage that Quorate can read.",
         )));
     }
+    // A new standby has not noted its database in the data directory yet.
+    let version = match &configuration.database {
+        Some(postgres) => DataVersion::of_postgres(postgres).await,
+        None => DataVersion::of(&configuration.data_dir).await,
+    };
+    if version.as_ref().is_ok_and(DataVersion::is_outdated) {
+        lines.push(outdated_line(configuration));
+    }
     let unreadable = unreadable_work(&setups, &configuration.data_dir).await;
-    match (unreadable, diagnoses.saved_state_error) {
-        (Ok(found), None) => lines.extend(found.iter().map(CheckLine::of_unreadable)),
-        (Err(error), _) | (_, Some(error)) => lines.push(saved_state_line(error, configuration)),
+    match (version, unreadable, diagnoses.saved_state_error) {
+        (Err(error @ ControlError::IncompatibleData(_)), _, _)
+        | (_, Err(error), _)
+        | (_, _, Some(error)) => lines.push(saved_state_line(error, configuration)),
+        (_, Ok(found), None) => lines.extend(found.iter().map(CheckLine::of_unreadable)),
     }
     let readiness = offline_readiness(configuration).await;
     for ((cluster, setup), diagnosis) in configuration
@@ -285,6 +295,21 @@ async fn check_storage(settings: &StorageSettings, is_in_unit: bool) -> CheckLin
     CheckLine::of_connection("storage", &target, result)
 }
 
+fn outdated_line(configuration: &Configuration) -> CheckLine {
+    let (subject, hint) = match configuration.database {
+        Some(_) => (
+            "database",
+            "This version converts it when it becomes active, and earlier ones then refuse it. Back up the database first.",
+        ),
+        None => (
+            "server.data_dir",
+            "At its next start, Quorate backs it up and converts it.",
+        ),
+    };
+    let text = "The data is from an earlier version of Quorate.";
+    CheckLine::new(CheckMark::Warning, subject, text).with_hint(Some(hint))
+}
+
 fn saved_state_line(error: ControlError, configuration: &Configuration) -> CheckLine {
     if let ControlError::StoreDamaged { .. } = error {
         return CheckLine::new(CheckMark::Failure, "server.data_dir", error.to_string());
@@ -293,7 +318,7 @@ fn saved_state_line(error: ControlError, configuration: &Configuration) -> Check
         Some(_) => ("database", "PostgreSQL"),
         None => ("server.data_dir", "the data directory"),
     };
-    if let ControlError::NewerData(_) = error {
+    if let ControlError::IncompatibleData(_) = error {
         return CheckLine::new(CheckMark::Failure, subject, error.to_string())
             .with_hint(Some(error.problem().hint.as_str()));
     }

@@ -17,7 +17,7 @@ pub fn failed(error: &anyhow::Error) -> Exit {
     }
     print_causes(error);
     match error.downcast_ref::<ControlError>() {
-        Some(error @ (ControlError::Invalid { .. } | ControlError::NewerData(_))) => {
+        Some(error @ (ControlError::Invalid { .. } | ControlError::IncompatibleData(_))) => {
             print_error(format!("quorate: {}", error.problem().hint));
         }
         Some(ControlError::Store { .. }) => print_error(format!("quorate: {CHECK_DATABASE}")),

@@ -24,7 +24,7 @@ const OTHER_IS_ACTIVE: &str = "another instance is active";
 /// Returns the lock once this instance has it; `None` after `stop`. Calls `on_waiting` if it has to wait.
 ///
 /// # Errors
-/// If the address is taken or the data directory cannot be used.
+/// If the address is taken, the data directory cannot be used, or the data is from a newer version.
 pub async fn wait(
     configuration: &Configuration,
     on_waiting: fn(),
@@ -39,8 +39,10 @@ pub async fn wait(
         let mut logged = String::new();
         loop {
             let failure = match standby.try_take_over().await {
-                Ok(Some(lock)) => return lock,
+                Ok(Some(lock)) => return Ok(lock),
                 Ok(None) => None,
+                // Waiting would not help, and would look like a standby that can take over.
+                Err(error @ ControlError::IncompatibleData(_)) => return Err(error),
                 Err(error) => Some(error),
             };
             reason.send_replace(match &failure {
@@ -73,7 +75,7 @@ pub async fn wait(
     let service =
         MapRequestLayer::new(router::strip_base_path(base)).layer(routes(reason.subscribe()));
     let (lock, ()) = tokio::join!(trying, socket.serve(service, None, &open, &closing));
-    Ok(lock)
+    Ok(lock.transpose()?)
 }
 
 fn describe(error: ControlError) -> String {

@@ -114,7 +114,7 @@ async fn commands_create_no_sqlite_while_postgresql_is_down() {
     let files = fs::read_dir(site.path("data")).unwrap();
     let mut names: Vec<_> = files.map(|entry| entry.unwrap().file_name()).collect();
     names.sort();
-    assert_eq!(names, ["disk-reserve", "postgresql"]);
+    assert_eq!(names, ["postgresql"]);
 }
 
 #[test]

@@ -17,6 +17,7 @@ use quorate_model::audit::AuditAction;
 use crate::{
     Control, ControlError, Result,
     base::{
+        data_version::DataVersion,
         database::{self, STORE_FILE},
         schema::SCHEMA,
     },
@@ -96,6 +97,9 @@ async fn prepare(directory: &Path, postgres: &Postgres) -> Result<File> {
         ),
         other => other,
     })?;
+    if !is_copied {
+        DataVersion::of(directory).await?.require_current()?;
+    }
     let facts = postgres.inspect().await.map_err(|error| {
         ControlError::invalid(
             format!("cannot use PostgreSQL: {}", cause(&error)),

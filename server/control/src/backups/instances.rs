@@ -11,7 +11,10 @@ use quorate_database::{Candidate, Lease, LeaseState, Postgres, private_directory
 
 use crate::{
     Control, ControlError, Result,
-    base::database::{self, CONNECTING, STORE_FILE},
+    base::{
+        data_version::DataVersion,
+        database::{self, CONNECTING, STORE_FILE},
+    },
 };
 
 /// After an outage, the instance that was active gets the lock first: only then can it save the events and
@@ -69,7 +72,8 @@ impl Standby {
     /// `None` while another instance is active. Takes some seconds if that one has just failed.
     ///
     /// # Errors
-    /// `Store` if the database cannot be used, `Invalid` without the signing key of its audit log.
+    /// `Store` if the database cannot be used, `IncompatibleData`, `Invalid` without the signing key of its
+    /// audit log.
     pub async fn try_take_over(&mut self) -> Result<Option<ServerLock>> {
         let mut lease = None;
         if let Some(postgres) = database::postgres_of(&self.directory)? {
@@ -84,7 +88,12 @@ impl Standby {
                     connected.map_err(ControlError::store(CONNECTING))?.into()
                 }
             };
-            let following = follow_as_standby(&self.directory, &mut candidate.connection);
+            let following = async {
+                // Before the lock, which an instance that can use the data is waiting for too.
+                DataVersion::read(&mut candidate.connection).await?;
+                let followed = follow_as_standby(&self.directory, &mut candidate.connection).await;
+                followed.map_err(ControlError::from)
+            };
             let followed = tokio::time::timeout(quorate_database::BUSY_TIMEOUT, following).await;
             followed.map_err(|_| ControlError::store(CONNECTING)(sqlx::Error::PoolTimedOut))??;
             match Lease::try_acquire(&postgres, candidate)

@@ -9,7 +9,7 @@ use std::{
 
 use quorate_audit_log::{AUDIT_FILE, Draft, mark_restored, verify_log};
 use quorate_audit_verify::{note::VerifierKey, report::Report, verify::TrustedInputs};
-use quorate_database::{Schema, private_directory, query_scalar, sqlite};
+use quorate_database::{IncompatibleData, Schema, private_directory, query_scalar, sqlite};
 use quorate_domain::text::Platform;
 use quorate_model::{
     Timestamp,
@@ -176,11 +176,12 @@ async fn check_database(file: &Path, schema: &Schema) -> Result<()> {
     if check.fetch_one(&mut connection).await.map_err(unusable)? != "ok" {
         return Err(archive::damaged("a database in it is damaged"));
     }
-    let version = schema.version(&mut connection).await.map_err(unusable)?;
-    if usize::try_from(version).unwrap_or(usize::MAX) > schema.migrations.len() {
-        return Err(archive::too_new());
+    if let Err(error) = schema.migrate(&mut connection).await {
+        return Err(match IncompatibleData::of(&error) {
+            Some(IncompatibleData::NewerSchema { .. }) => archive::too_new(),
+            _ => unusable(error),
+        });
     }
-    schema.migrate(&mut connection).await.map_err(unusable)?;
     connection.close().await.map_err(unusable)
 }
 

@@ -22,7 +22,6 @@ use super::schema::SCHEMA;
 use crate::{ControlError, Result};
 
 pub(crate) const STORE_FILE: &str = "quorate.db";
-const WRITE_AHEAD_FILE: &str = "quorate.db-wal";
 pub(super) const LOCK_FILE: &str = "quorate.lock";
 /// Small enough to be checked often.
 const SIGN_IN_TABLES: [&str; 7] = [
@@ -51,7 +50,7 @@ pub(crate) struct Database {
 
 impl Database {
     /// Opens the store of the installation in `directory` (creates and migrates it if needed). A server with
-    /// PostgreSQL has a `lease`.
+    /// PostgreSQL has a `lease`. Check the [`DataVersion`](super::data_version::DataVersion) first.
     pub(crate) async fn open(directory: &Path, lease: Option<Lease>) -> Result<Self> {
         private_directory(directory).map_err(ControlError::file(directory))?;
         let reserve = Arc::new(Reserve::of(directory));
@@ -223,26 +222,21 @@ pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<Conn
     if let Some(postgres) = postgres_of(directory)? {
         let connect = async {
             let mut connection = postgres.connect().await?;
-            let missing = SCHEMA.missing_migrations(&mut connection).await?;
-            let has_tables = missing.len() < SCHEMA.migrations.len();
+            let has_tables = SCHEMA.state(&mut connection).await?.migrated_by.is_some();
             Ok(has_tables.then_some(connection))
         };
         return connect.await.map_err(ControlError::store(CONNECTING));
     }
-    let exists = |file: &Path| file.try_exists().map_err(ControlError::file(file));
     let file = directory.join(STORE_FILE);
-    if !exists(&file)? {
+    if !file.try_exists().map_err(ControlError::file(&file))? {
         return Ok(None);
     }
-    // Without a write-ahead file, no process has the store open. Even a reader would create that file
-    // and leave it behind, unless it treats the store as immutable.
-    let is_closed = !exists(&directory.join(WRITE_AHEAD_FILE))?;
-    let connection = sqlite::connect(&sqlite::read_only(&file).immutable(is_closed)).await;
+    let connection = sqlite::connect(&sqlite::without_traces(&file)).await;
     let mut connection = connection.map_err(ControlError::store(OPENING))?;
     require_intact(&mut connection, CHECK_ALL_PAGES.to_owned()).await?;
     // Refuses a newer schema, whose tables the next check could take for damaged.
     SCHEMA
-        .missing_migrations(&mut connection)
+        .state(&mut connection)
         .await
         .map_err(ControlError::store(OPENING))?;
     require_intact_sign_in_tables(&mut connection).await?;

@@ -1,9 +1,11 @@
 //! Errors of the use cases, and their translation to the public problem format.
 
 use quorate_audit_log::LogError;
-use quorate_database::NewerData;
+use quorate_database::IncompatibleData;
 use quorate_domain::text::{CHECK_DATABASE, CONFIRM_RESTORE};
 use quorate_model::{ChangeState, Check, Level, Problem, StopPreview};
+
+use super::data_version::UPGRADE_BACKUP;
 
 /// The result of a use case.
 pub type Result<T, E = ControlError> = std::result::Result<T, E>;
@@ -78,7 +80,7 @@ pub enum ControlError {
     )]
     StoreDamaged { found: String },
     #[error(transparent)]
-    NewerData(NewerData),
+    IncompatibleData(IncompatibleData),
     #[error("cannot use {path}")]
     File {
         path: String,
@@ -271,10 +273,15 @@ impl ControlError {
                 "store-unavailable",
                 format!("{CHECK_DATABASE} Quorate's log has the cause."),
             ),
-            Self::NewerData(_) => (
+            Self::IncompatibleData(IncompatibleData::OtherSchema { .. }) => (
                 503,
                 "store-unavailable",
-                "Install the newer version again. To stay with this one, restore the backup from before the upgrade.".to_owned(),
+                "Quorate converts only the data of released versions. Use the build that created it, or start with an empty data directory and database.".to_owned(),
+            ),
+            Self::IncompatibleData(_) => (
+                503,
+                "store-unavailable",
+                format!("Install the newer version again. To stay with this one, restore the backup from before the upgrade. With SQLite, that is {UPGRADE_BACKUP} in the data directory."),
             ),
             Self::File { .. } => (
                 500,
@@ -299,8 +306,8 @@ impl ControlError {
     /// Wraps an error of the store while `doing`, for `map_err`.
     pub(crate) fn store(doing: &'static str) -> impl FnOnce(sqlx::Error) -> Self {
         move |source| {
-            if let Some(newer) = newer_data(&source) {
-                Self::NewerData(newer.clone())
+            if let Some(incompatible) = IncompatibleData::of(&source) {
+                Self::IncompatibleData(incompatible.clone())
             } else if quorate_database::sqlite::is_damage(&source) {
                 Self::StoreDamaged {
                     found: source.to_string(),
@@ -339,19 +346,12 @@ fn named(name: &str) -> String {
     }
 }
 
-fn newer_data(error: &sqlx::Error) -> Option<&NewerData> {
-    match error {
-        sqlx::Error::Configuration(cause) => cause.downcast_ref(),
-        _ => None,
-    }
-}
-
 impl From<LogError> for ControlError {
     fn from(error: LogError) -> Self {
         if let LogError::Unavailable { source } | LogError::Read { source } = &error
-            && let Some(newer) = newer_data(source)
+            && let Some(incompatible) = IncompatibleData::of(source)
         {
-            return Self::NewerData(newer.clone());
+            return Self::IncompatibleData(incompatible.clone());
         }
         match error {
             LogError::NotFound { what, name } => Self::not_found(what, &name),

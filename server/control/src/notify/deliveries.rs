@@ -7,7 +7,11 @@ use quorate_domain::readiness::{DeliveryResult, ReceiverFacts};
 use quorate_model::{ClusterSelector, Registration, Timestamp};
 
 use super::{NotificationReceiver, Notifications};
-use crate::{Database, Result, base::database::read_only_connection, secrets};
+use crate::{
+    Database, Result,
+    base::{data_version::DataVersion, database::read_only_connection},
+    secrets,
+};
 
 const ALL: &str = "SELECT name, destination, accepted_at FROM notification_deliveries";
 
@@ -113,6 +117,7 @@ pub async fn save_receiver_test(
         return Ok(());
     };
     let _closed_anyway = connection.close().await;
+    DataVersion::of(data_dir).await?.require_current()?;
     let database = Database::open(data_dir, None).await?;
     let saved = save(&database, receiver, is_accepted.then(quorate_clock::now)).await;
     database.close().await;

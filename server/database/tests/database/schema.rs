@@ -33,6 +33,29 @@ async fn each_migration_runs_once_and_an_older_program_is_refused() {
 }
 
 #[tokio::test]
+async fn edited_migration_is_refused() {
+    const EDITED: Schema = Schema {
+        migrations: &[Migration {
+            guards: &[],
+            ..FIRST
+        }],
+        ..SCHEMA
+    };
+    let (_fixture, mut connection) = Fixture::migrated().await;
+    let error = refusal(EDITED.migrate(&mut connection).await);
+    assert!(error.contains("a development build"), "{error}");
+}
+
+#[tokio::test]
+async fn tables_without_a_record_are_refused() {
+    let (_fixture, mut connection) = Fixture::migrated().await;
+    let forget = connection.script("DROP TABLE applied_migrations");
+    forget.await.unwrap();
+    let error = refusal(SCHEMA.migrate(&mut connection).await);
+    assert!(error.contains("a development build"), "{error}");
+}
+
+#[tokio::test]
 async fn failed_migration_changes_nothing() {
     let (_fixture, mut connection) = Fixture::migrated().await;
     insert(&mut connection, 1, "a").await;

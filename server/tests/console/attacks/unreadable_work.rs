@@ -34,17 +34,17 @@ async fn run(site: &Site, arguments: &str, code: i32) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn newer_data_is_refused_until_backup_is_restored() {
     let newer_document = r#"UPDATE tokens SET grants = '{"version":99,"data":[]}'"#;
-    let newer_schema = "PRAGMA user_version = 99";
-    for (part, statement, subcommands) in [
-        (Part::Store, newer_document, &["serve", "check"][..]),
-        (Part::Store, newer_schema, &["serve", "check"]),
-        (Part::AuditLog, newer_schema, &["serve"]),
+    let newer_schema = "UPDATE applied_migrations SET number = 99 WHERE number = 1";
+    for (part, statement) in [
+        (Part::Store, newer_document),
+        (Part::Store, newer_schema),
+        (Part::AuditLog, newer_schema),
     ] {
         let site = Site::new("");
         site.account(ADMIN, AccessRole::Admin).await;
         run(&site, "backup --out backup.tar.gz", 0).await;
         part.execute(&site.data(), statement).await;
-        for subcommand in subcommands {
+        for subcommand in ["serve", "check"] {
             let printed = run(&site, subcommand, 1).await;
             assert!(printed.contains("version 99"), "{printed}");
             assert!(printed.contains("restore the backup"), "{printed}");

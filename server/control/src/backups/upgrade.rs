@@ -1,0 +1,88 @@
+//! What a server does when it starts with data of an earlier version. It holds the lock, so no other one uses
+//! the data meanwhile.
+
+use std::{
+    error::Error as _,
+    fs::{self, File},
+    io,
+    path::Path,
+};
+
+use quorate_database::{Lease, Postgres};
+
+use super::{WorkFolder, create_archive};
+use crate::{
+    ControlError, Result,
+    base::{
+        data_version::{DataVersion, UPGRADE_BACKUP},
+        database::postgres_of,
+        schema::SCHEMA,
+    },
+};
+
+/// Converts PostgreSQL. With SQLite, saves a backup: each file is then converted when it is opened.
+pub(crate) async fn begin(
+    directory: &Path,
+    version: &DataVersion,
+    lease: Option<&Lease>,
+) -> Result<()> {
+    if let Some(postgres) = postgres_of(directory)? {
+        tracing::warn!(
+            "converting the data of an earlier version. To go back, you need your own backup of the database"
+        );
+        let converted = convert_postgres(&postgres, lease).await;
+        return converted.map_err(ControlError::store("converting the data"));
+    }
+    let backup = directory.join(UPGRADE_BACKUP);
+    // The earlier version could not restore a backup of half-converted data.
+    if !(version.is_half_converted() && backup.exists()) {
+        save_backup(directory, &backup)
+            .await
+            .map_err(without_backup)?;
+    }
+    tracing::warn!(
+        "converting the data of an earlier version. To go back, install that version, stop Quorate, and run `quorate restore {}`",
+        backup.display()
+    );
+    Ok(())
+}
+
+/// Replaces `backup` atomically and durably.
+async fn save_backup(directory: &Path, backup: &Path) -> Result<()> {
+    let work = WorkFolder::acquire(directory).await?;
+    let (archive, _digest) = create_archive(directory, &work, quorate_clock::now()).await?;
+    let install = || -> io::Result<()> {
+        File::open(&archive)?.sync_all()?;
+        fs::rename(&archive, backup)?;
+        File::open(directory)?.sync_all()
+    };
+    install().map_err(ControlError::file(backup))
+}
+
+fn without_backup(error: ControlError) -> ControlError {
+    let cause = error.source().map(|source| format!(": {source}"));
+    ControlError::invalid(
+        format!(
+            "cannot back up the data of the earlier version: {error}{}",
+            cause.unwrap_or_default()
+        ),
+        "Nothing was converted. Fix the cause and start Quorate again, or install the earlier version.",
+    )
+}
+
+/// Both schemas in one transaction. It has a connection of its own, because that of the lock must stay free for
+/// renewals, and ends every statement after a few seconds.
+async fn convert_postgres(postgres: &Postgres, lease: Option<&Lease>) -> sqlx::Result<()> {
+    let mut connection = postgres.connect().await?;
+    let mut transaction = connection.begin().await?;
+    // From here on, a successor has to wait for this transaction, and then sees its result.
+    if !lease.is_some_and(Lease::is_valid) {
+        return Err(io::Error::other("this instance has lost its lock").into());
+    }
+    SCHEMA.migrate_in(&mut transaction).await?;
+    quorate_audit_log::SCHEMA
+        .migrate_in(&mut transaction)
+        .await?;
+    transaction.commit().await?;
+    connection.close().await
+}
