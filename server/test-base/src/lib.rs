@@ -12,4 +12,5 @@ pub mod samples;
 pub mod statements;
 pub mod stored;
 pub mod tools;
+pub mod trial;
 pub mod wait;

@@ -72,3 +72,4 @@ mod sessions;
 mod snapshots;
 mod step_up;
 mod streams;
+mod upgrades;

@@ -18,7 +18,7 @@ use super::{
     relay::DatabaseRelay,
 };
 
-const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
+pub const QUORATE: &str = env!("CARGO_BIN_EXE_quorate");
 pub const CONFIGURATION: &str = "quorate.toml";
 pub const KEY: &str = "data/audit.key";
 

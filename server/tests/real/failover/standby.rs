@@ -2,14 +2,18 @@
 
 use std::{fs, time::Duration};
 
-use quorate_test_base::wait;
+use quorate_test_base::{
+    process::{self, Process},
+    trial::{self, AUDIT_MIGRATION, STORE_MIGRATION},
+    wait,
+};
 use quorate_test_console::program::Program;
 use quorate_test_support::etcd::ListedEtcdMember;
 use serde_json::json;
 
 use super::{
     SIMULATED, TIMEOUT,
-    pair::{CONFIGURATION, KEY, Pair},
+    pair::{CONFIGURATION, Instance, KEY, Pair, QUORATE},
     sleep_ms,
     work::Workload,
 };
@@ -149,4 +153,60 @@ async fn standby_reloads_and_writes_nothing() {
     pair.wait_until_ready(1).await;
     assert_eq!(api.get_once("/clusters/green").await.0, 200);
     assert!(pair.instances[1].relay.has_written());
+}
+
+/// `serve` has ended or is about to, and `check` gives the same reason.
+async fn assert_refuses_newer_data(instance: &mut Instance) {
+    let has_ended = async || !instance.process.runs();
+    wait::until("the instance ends", TIMEOUT, has_ended).await;
+    let mut check = process::command(QUORATE);
+    check.args(["check", "--config"]);
+    check.arg(instance.path(CONFIGURATION));
+    let (has_passed, checked) = process::run(check).await;
+    assert!(!has_passed, "{checked}");
+    for printed in [instance.process.log(), checked] {
+        assert!(printed.contains("a newer version of Quorate"), "{printed}");
+        assert!(printed.contains("Install the newer version"), "{printed}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn newer_standby_converts_only_when_it_takes_over() {
+    let mut pair = Pair::start_first(SIMULATED).await;
+    pair.copy_key();
+    let folder = tempfile::tempdir().unwrap();
+    let later = trial::later_version(QUORATE, folder.path(), STORE_MIGRATION, AUDIT_MIGRATION);
+    pair.instances[1].process = Process::new(&later, folder.path().join("log"));
+    pair.instances[1].start();
+    pair.instances[1]
+        .wait_for_log("another instance is active")
+        .await;
+    assert!(!pair.instances[1].relay.has_written());
+    assert_eq!(pair.api(0).get_once("/clusters/blue").await.0, 200);
+
+    pair.instances[0].process.stop().await;
+    pair.wait_until_ready(1).await;
+    assert_eq!(pair.api(1).get_once("/clusters/blue").await.0, 200);
+    pair.instances[0].start();
+    assert_refuses_newer_data(&mut pair.instances[0]).await;
+    pair.wait_until_ready(1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waiting_standby_ends_when_the_data_is_converted() {
+    let mut pair = Pair::start(SIMULATED).await;
+    let convert = "INSERT INTO applied_migrations VALUES ('audit log', 99, '', '99.0.0')";
+    pair.postgres.sql(&pair.database, convert);
+    assert_refuses_newer_data(&mut pair.instances[1]).await;
+    assert!(pair.instances[1].process.log().contains("99.0.0"));
+    assert!(!pair.instances[1].relay.has_written());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standby_refuses_a_newer_document_at_its_takeover() {
+    let mut pair = Pair::start(SIMULATED).await;
+    let save = r#"UPDATE tokens SET grants = '{"version":99,"data":[]}'"#;
+    pair.postgres.sql(&pair.database, save);
+    pair.instances[0].process.stop().await;
+    assert_refuses_newer_data(&mut pair.instances[1]).await;
 }
