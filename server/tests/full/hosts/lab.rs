@@ -3,7 +3,7 @@
 
 use std::{
     fs,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     thread,
     time::{Duration, Instant},
@@ -38,6 +38,12 @@ impl Lab {
         let lab = Self { name };
         lab.control("up", rows);
         lab
+    }
+
+    /// The Debian package that a lab installs.
+    pub fn package() -> PathBuf {
+        let target = Path::new(env!("CARGO_BIN_EXE_quorate")).ancestors().nth(2);
+        target.unwrap().join("lab/quorate.deb")
     }
 
     fn script(&self) -> Command {

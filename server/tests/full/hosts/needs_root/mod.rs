@@ -9,3 +9,4 @@ mod readiness;
 mod reboot;
 mod recovery;
 mod terminal;
+mod upgrade;
