@@ -240,6 +240,17 @@ pub struct Row {
     pub outcome: Option<Entry>,
 }
 
+/// Where a search from new to old entries has paused.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SearchPosition {
+    /// The oldest entry that was searched. The search continues before it.
+    pub before: u64,
+    /// The day of that entry, in UTC. Not its time, because the user may not be allowed to read it.
+    pub day: String,
+    /// The number of entries that are not searched yet.
+    pub remaining: u64,
+}
+
 /// What to list. An entry must match all conditions that are set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_model::{
     Timestamp,
-    audit::{LogStatus, Row},
+    audit::{LogStatus, Row, SearchPosition},
 };
 use serde::{Deserialize, Serialize};
 use server_fn::codec::Json;
@@ -19,6 +19,8 @@ pub struct AuditRows {
     pub rows: Vec<Row>,
     /// The cursor of the next, older page.
     pub next: Option<String>,
+    /// Where a search has paused before this page was full. There is no `next` then.
+    pub paused: Option<SearchPosition>,
     /// The number of entries in the whole log.
     pub size: u64,
     /// The server's time when it read the log; "today" refers to this day.
@@ -29,26 +31,61 @@ pub struct AuditRows {
     pub clusters: Vec<String>,
 }
 
-#[cfg(feature = "ssr")]
-const ROWS: u32 = 50;
+impl AuditRows {
+    /// Adds the next step of a search. The search ends once the page is full.
+    pub fn append(&mut self, older: Self) {
+        self.rows.extend(older.rows);
+        self.next = older.next;
+        self.paused = older.paused;
+        if self.rows.len() >= usize::from(ROWS)
+            && let Some(paused) = self.paused.take()
+        {
+            self.next = Some(paused.before.to_string());
+        }
+    }
+}
 
+const ROWS: u16 = 50;
+
+/// How many entries one request searches: about a twentieth of a year of hourly snapshots of 20 clusters.
+#[cfg(feature = "ssr")]
+const SEARCH_STEP: u64 = 20_000;
+
+/// With `is_continued`, the result has no names of clusters, because the page has them already.
+///
 /// # Errors
 /// If the caller may not read the log.
 #[server(name = ReadAuditRows, prefix = "/api/ui", endpoint = "audit-rows", input = Json)]
-pub async fn rows(query: AuditQuery) -> Result<AuditRows, RequestFailure> {
+pub async fn rows(
+    query: AuditQuery,
+    #[server(default)] is_continued: bool,
+) -> Result<AuditRows, RequestFailure> {
     let Caller { control, operator } = Caller::from_context()?;
     let now = control.now();
-    let page = control
-        .audit_log
-        .rows(&operator, &query.filter(now), query.before, ROWS)
-        .await?;
+    let (log, filter, limit) = (&control.audit_log, query.filter(now), u32::from(ROWS));
+    let (page, paused) = if query.is_search() {
+        let step = query.step.unwrap_or(SEARCH_STEP);
+        log.search(&operator, &filter, query.before, step, limit)
+            .await?
+    } else {
+        (
+            log.rows(&operator, &filter, query.before, limit).await?,
+            None,
+        )
+    };
+    let clusters = if is_continued {
+        Vec::new()
+    } else {
+        super::cluster_names(&control, &operator)
+    };
     Ok(AuditRows {
         rows: page.items,
         next: page.next,
+        paused,
         size: control.audit_log.size(&operator).await?,
         now,
         log_status: control.audit_log.status(&operator).await?,
-        clusters: super::cluster_names(&control, &operator),
+        clusters,
     })
 }
 

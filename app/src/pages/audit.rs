@@ -4,6 +4,7 @@
 #[cfg(feature = "ssr")]
 pub mod acknowledgement;
 pub mod filters;
+mod progress;
 pub mod query;
 pub mod rows;
 #[cfg(all(test, feature = "ssr"))]
@@ -14,7 +15,7 @@ use leptos::prelude::*;
 use leptos_router::hooks::use_query_map;
 use quorate_model::audit::LogStatus;
 
-use self::{filters::filters, query::AuditQuery, rows::rows};
+use self::{filters::filters, progress::search_progress, query::AuditQuery, rows::rows};
 use crate::{
     api::{self, audit::AuditRows},
     base::BasePath,
@@ -22,7 +23,7 @@ use crate::{
         page_head::PageHead,
         states::{EmptyState, ErrorState, LoadingState},
     },
-    reactive::memo,
+    reactive::{memo, reactive_view},
     words::audit as words,
 };
 
@@ -31,7 +32,7 @@ pub fn AuditPage() -> impl IntoView {
     let BasePath(base) = use_context::<BasePath>().unwrap_or_default();
     let parameters = use_query_map();
     let query = memo(move || parameters.with(|map| AuditQuery::read(|name| map.get(name))));
-    let log = Resource::new(move || query.get(), api::audit::rows);
+    let log = Resource::new(move || query.get(), |query| api::audit::rows(query, false));
     let sentence = memo(move || match log.get() {
         Some(Ok(log)) => words::sentence(&log.log_status, log.now),
         _ => Default::default(),
@@ -52,7 +53,8 @@ pub fn AuditPage() -> impl IntoView {
                     {export.clone()}
                 </PageHead>
                 {move || log.get().map(|result| match result {
-                    Ok(log) => page(&query.get(), &log),
+                    // Untracked, or a search would continue the previous list with the new query.
+                    Ok(log) => page(&query.get_untracked(), &log),
                     Err(failure) => view! { <ErrorState problem=failure.0/> }.into_any(),
                 })}
             </Transition>
@@ -64,28 +66,48 @@ pub fn AuditPage() -> impl IntoView {
 #[must_use]
 pub fn page(query: &AuditQuery, log: &AuditRows) -> AnyView {
     let BasePath(base) = use_context::<BasePath>().unwrap_or_default();
-    let list = if log.rows.is_empty() {
-        let all = AuditQuery::default().link(&base);
+    let found = RwSignal::new(log.clone());
+    let count = memo(move || found.with(|log| words::listed(log.rows.len(), log.next.is_some())));
+    let progress = log.paused.as_ref().map(|paused| {
+        let whole = query.link_with_step(&base, u64::MAX);
+        search_progress(query.clone(), found, paused.remaining, whole)
+    });
+    let entries = {
+        let (base, query) = (base.clone(), query.clone());
+        reactive_view(move || found.with(|log| list(&base, &query, log)))
+    };
+    view! {
+        {log_issues(&base, &log.log_status)}
+        {log_status(&log.log_status)}
+        {filters(&base, query, log, count)}
+        {progress}
+        {entries}
+    }
+    .into_any()
+}
+
+fn list(base: &str, query: &AuditQuery, log: &AuditRows) -> AnyView {
+    let found = if !log.rows.is_empty() {
+        rows(&log.rows)
+    } else if log.paused.is_some() {
+        ().into_any()
+    } else {
+        let all = AuditQuery::default().link(base);
         view! {
             <EmptyState title=words::EMPTY>
                 <a class="button" href=all>{words::CLEAR}</a>
             </EmptyState>
         }
         .into_any()
-    } else {
-        rows(&log.rows)
     };
     let older = log.next.as_deref().map(|next| {
-        view! { <a class="button" rel="next" href=query.link_before(&base, next)>{words::OLDER}</a> }
+        view! { <a class="button" rel="next" href=query.link_before(base, next)>{words::OLDER}</a> }
     });
     let newest = query.before.map(|_| {
-        view! { <a class="button" href=query.link(&base)>{words::NEWEST}</a> }
+        view! { <a class="button" href=query.link(base)>{words::NEWEST}</a> }
     });
     view! {
-        {log_issues(&base, &log.log_status)}
-        {log_status(&log.log_status)}
-        {filters(&base, query, log)}
-        {list}
+        {found}
         <nav class="audit-pages" aria-label=words::PAGES>{newest} {older}</nav>
     }
     .into_any()

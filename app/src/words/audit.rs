@@ -2,7 +2,9 @@
 
 use quorate_model::{
     Timestamp,
-    audit::{CopyStatus, DeliveryStatus, EntryKind, LogStatus, Outcome, ReportStatus},
+    audit::{
+        CopyStatus, DeliveryStatus, EntryKind, LogStatus, Outcome, ReportStatus, SearchPosition,
+    },
 };
 
 use super::figures::{self, count};
@@ -130,6 +132,26 @@ pub fn listed(rows: usize, more: bool) -> String {
         (1, false) => "1 entry".to_owned(),
         (_, false) => format!("{rows} entries"),
         (_, true) => format!("{rows} entries, more below"),
+    }
+}
+
+// A long search.
+pub const SEARCH_PROGRESS: &str = "Progress of the search";
+pub const STOP_SEARCH: &str = "Stop";
+pub const CONTINUE_SEARCH: &str = "Continue";
+pub const SEARCH_ALL: &str = "Search all entries";
+
+/// How far a search has come; `more` if it has ended because the page is full.
+#[must_use]
+pub fn searched(paused: Option<&SearchPosition>, found: usize, more: bool) -> String {
+    match paused {
+        Some(paused) => format!(
+            "Searched back to {}: {found} found so far, {} not searched yet.",
+            paused.day,
+            count(paused.remaining, "entry", "entries")
+        ),
+        None if more => "This page is full. Older entries may match too.".to_owned(),
+        None => "The search is complete.".to_owned(),
     }
 }
 

@@ -3,7 +3,7 @@
 use quorate_database::Pool;
 use quorate_model::{
     ChangeId,
-    audit::{Entry, Filter, Row},
+    audit::{Entry, Filter, Row, SearchPosition},
 };
 
 use super::{Log, sealing};
@@ -36,8 +36,26 @@ pub async fn rows(
     before: Option<u64>,
     limit: u32,
 ) -> Result<Vec<Row>, LogError> {
-    let rows = entries::rows(&log.read, filter, before, limit).await?;
+    let rows = entries::rows(&log.read, filter, 0, before, limit).await?;
     Ok(paired(&log.read, rows).await?)
+}
+
+/// Like [`rows`], but reads at most `step` entries. Also returns where it has paused, unless these
+/// were the last ones.
+///
+/// # Errors
+/// `Read`.
+pub async fn search(
+    log: &Log,
+    filter: &Filter,
+    before: Option<u64>,
+    step: u64,
+    limit: u32,
+) -> Result<(Vec<Row>, Option<SearchPosition>), LogError> {
+    let paused = entries::end_of_step(&log.read, filter, before, step).await?;
+    let after = paused.as_ref().map_or(0, |paused| paused.before - 1);
+    let rows = entries::rows(&log.read, filter, after, before, limit).await?;
+    Ok((paired(&log.read, rows).await?, paused))
 }
 
 /// One entry as it is stored, with encrypted identities, and its exact bytes.

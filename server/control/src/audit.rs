@@ -10,7 +10,7 @@ use quorate_audit_log::{
 };
 use quorate_model::{
     AuthMethod, ClusterName, Permission,
-    audit::{AuditAction, Entry, Filter, LogStatus, Row},
+    audit::{AuditAction, Entry, Filter, LogStatus, Row, SearchPosition},
 };
 
 use crate::{
@@ -62,6 +62,29 @@ impl AuditLog {
         let limit = limit.clamp(1, MAX_PAGE_SIZE);
         let items = reading::rows(&self.core.log, filter, before, limit + 1).await?;
         Ok(Page::of(items, limit, |row| row.entry.seq))
+    }
+
+    /// Like [`AuditLog::rows`], for filters that no index serves: reads at most `step` entries. If
+    /// the page has no cursor and older entries remain, also returns where to continue.
+    ///
+    /// # Errors
+    /// As [`AuditLog::entries`].
+    pub async fn search(
+        &self,
+        operator: &Operator,
+        filter: &Filter,
+        before: Option<u64>,
+        step: u64,
+        limit: u32,
+    ) -> Result<(Page<Row>, Option<SearchPosition>)> {
+        self.may_read(operator, filter.cluster.as_deref()).await?;
+        self.record_reading(operator, filter).await;
+        let limit = limit.clamp(1, MAX_PAGE_SIZE);
+        let (items, paused) =
+            reading::search(&self.core.log, filter, before, step, limit + 1).await?;
+        let page = Page::of(items, limit, |row| row.entry.seq);
+        let paused = paused.filter(|_| page.next.is_none());
+        Ok((page, paused))
     }
 
     /// One entry, the related entry of its row, and the exact stored bytes as text. For an outcome,

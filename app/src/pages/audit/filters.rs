@@ -8,8 +8,9 @@ use strum::IntoEnumIterator as _;
 use super::query::{AuditQuery, KindFilter, TimeRange};
 use crate::{api::audit::AuditRows, components::chip::Chip, words::audit as words};
 
+/// `count` describes the length of the list, which grows during a search.
 #[must_use]
-pub fn filters(base: &str, query: &AuditQuery, log: &AuditRows) -> AnyView {
+pub fn filters(base: &str, query: &AuditQuery, log: &AuditRows, count: Memo<String>) -> AnyView {
     view! {
         <div class="audit-filters">
             {search(base, query)}
@@ -18,7 +19,7 @@ pub fn filters(base: &str, query: &AuditQuery, log: &AuditRows) -> AnyView {
                 <summary class="button">{words::MORE_FILTERS}</summary>
                 {form(base, query, log)}
             </details>
-            <span class="audit-count">{words::listed(log.rows.len(), log.next.is_some())}</span>
+            <span class="audit-count">{move || count.get()}</span>
         </div>
     }
     .into_any()

@@ -83,6 +83,8 @@ pub struct AuditQuery {
     pub outcome: Option<Outcome>,
     /// Only entries before this sequence number.
     pub before: Option<u64>,
+    /// How many entries one request searches, if not the usual number.
+    pub step: Option<u64>,
 }
 
 impl AuditQuery {
@@ -102,6 +104,7 @@ impl AuditQuery {
             sort: sort.parse().ok(),
             outcome: text("outcome").and_then(|text| Outcome::parse(&text)),
             before: text("before").and_then(|seq| seq.parse().ok()),
+            step: text("step").and_then(|step| step.parse().ok()),
         }
     }
 
@@ -127,8 +130,15 @@ impl AuditQuery {
         *self
             != Self {
                 before: self.before,
+                step: self.step,
                 ..Self::default()
             }
+    }
+
+    /// Whether a condition has no index, so that the list may have to read the whole log.
+    #[must_use]
+    pub const fn is_search(&self) -> bool {
+        self.text.is_some() || self.actor.is_some() || self.outcome.is_some()
     }
 
     /// Whether a condition of the detailed form is set.
@@ -168,6 +178,15 @@ impl AuditQuery {
     pub fn link_before(&self, base: &str, before: &str) -> String {
         let mut pairs = self.pairs();
         pairs.push(("before", before.to_owned()));
+        with_query(&format!("{base}/audit"), &pairs)
+    }
+
+    /// The link to this page of the list, with a search that reads `step` entries at once.
+    #[must_use]
+    pub fn link_with_step(&self, base: &str, step: u64) -> String {
+        let mut pairs = self.pairs();
+        pairs.extend(self.before.map(|before| ("before", before.to_string())));
+        pairs.push(("step", step.to_string()));
         with_query(&format!("{base}/audit"), &pairs)
     }
 }

@@ -2,7 +2,10 @@
 
 use quorate_model::{
     ChangeId, Source,
-    audit::{CopyStatus, DeliveryStatus, Entry, EntryKind, LogStatus, Outcome, ReportStatus, Row},
+    audit::{
+        CopyStatus, DeliveryStatus, Entry, EntryKind, LogStatus, Outcome, ReportStatus, Row,
+        SearchPosition,
+    },
 };
 use serde_json::Value;
 
@@ -10,7 +13,7 @@ use super::{export_menu, page, query::AuditQuery};
 use crate::{
     api::audit::{AuditEntry, AuditRows},
     pages::audit_entry::entry_details,
-    rendered::{at, html, person},
+    rendered::{assert_contains, at, html, person},
     words::audit as words,
 };
 
@@ -85,6 +88,7 @@ fn list(rows: Vec<Row>) -> String {
     let log = AuditRows {
         rows,
         next: Some("30".to_owned()),
+        paused: None,
         size: 412,
         now: at(100),
         log_status: signed(),
@@ -139,6 +143,46 @@ fn empty_audit_list_offers_to_clear_filters() {
     assert!(html.contains(words::EMPTY) && html.contains(words::CLEAR));
 }
 
+/// A step of a search that has paused at the entry `before`.
+fn step(rows: Vec<Row>, before: u64) -> AuditRows {
+    AuditRows {
+        rows,
+        next: None,
+        paused: Some(SearchPosition {
+            before,
+            day: "2026-08-03".to_owned(),
+            remaining: before - 1,
+        }),
+        size: 412,
+        now: at(100),
+        log_status: signed(),
+        clusters: Vec::new(),
+    }
+}
+
+#[test]
+fn paused_search_does_not_claim_no_match() {
+    let query = AuditQuery {
+        text: Some("needle".to_owned()),
+        ..AuditQuery::default()
+    };
+    let html = html(|| page(&query, &step(Vec::new(), 301)));
+    let sentence = "Searched back to 2026-08-03: 0 found so far, 300 entries not searched yet.";
+    assert_contains(&html, &[sentence, "/q/audit?q=needle&amp;step="]);
+    assert!(!html.contains(words::EMPTY), "{html}");
+}
+
+#[test]
+fn search_ends_when_the_page_is_full() {
+    let rows = |count| vec![answered(40, Outcome::Succeeded); count];
+    let mut found = step(rows(30), 300);
+    found.append(step(rows(19), 200));
+    assert!(found.paused.is_some() && found.next.is_none());
+    found.append(step(rows(2), 100));
+    assert_eq!(found.rows.len(), 51);
+    assert_eq!((found.paused, found.next.as_deref()), (None, Some("100")));
+}
+
 #[test]
 fn event_without_result_has_no_tag() {
     let row = Row {
@@ -166,6 +210,7 @@ fn shown(status: &LogStatus) -> String {
     let log = AuditRows {
         rows: Vec::new(),
         next: None,
+        paused: None,
         size: 412,
         now: at(100),
         log_status: status.clone(),

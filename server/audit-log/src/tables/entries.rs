@@ -9,10 +9,10 @@ use quorate_database::{
 };
 use quorate_model::{
     Timestamp,
-    audit::{Entry, EntryKind, Filter, Outcome},
+    audit::{Entry, EntryKind, Filter, Outcome, SearchPosition},
 };
 
-use super::{period, signed};
+use super::{period, signed, unsigned};
 
 /// Maximum rows per statement; larger batches take several. Powers of two, so that few statements
 /// are prepared.
@@ -196,11 +196,44 @@ pub(crate) async fn list(
     query.build_query_scalar().fetch_all(read).await
 }
 
-/// Exact bytes of rows, each with its newest outcome, newest first. Outcomes have no row of their
-/// own unless the filter asks for them.
+/// Where a search pauses after the `step` entries before `before`; `None` if no older entry is in the
+/// period of `filter`.
+pub(crate) async fn end_of_step(
+    read: &Pool,
+    filter: &Filter,
+    before: Option<u64>,
+    step: u64,
+) -> sqlx::Result<Option<SearchPosition>> {
+    let (lower, upper) = period::bounds(read, filter).await?;
+    // Retention removes the first entries.
+    let first: u64 = query_scalar("SELECT COALESCE(MIN(seq), 1) FROM entries")
+        .fetch_one(read)
+        .await?;
+    let first = first.max(unsigned(lower) + 1);
+    let end = unsigned(upper).min(size(read).await? + 1);
+    let oldest = before.map_or(end, |before| before.min(end));
+    let oldest = oldest.saturating_sub(step.max(1));
+    if oldest <= first {
+        return Ok(None);
+    }
+    let time: Option<i64> =
+        query_scalar("SELECT time FROM entries WHERE seq >= ? ORDER BY seq LIMIT 1")
+            .bind(signed(oldest))
+            .fetch_optional(read)
+            .await?;
+    Ok(time.map(|time| SearchPosition {
+        before: oldest,
+        day: Timestamp::from_unix_ms(time).day(),
+        remaining: oldest - first,
+    }))
+}
+
+/// Exact bytes of the rows `after < seq < before`, each with its newest outcome, newest first. Outcomes
+/// have no row of their own unless the filter asks for them.
 pub(crate) async fn rows(
     read: &Pool,
     filter: &Filter,
+    after: u64,
     before: Option<u64>,
     limit: u32,
 ) -> sqlx::Result<Vec<(Vec<u8>, Option<Vec<u8>>)>> {
@@ -212,7 +245,7 @@ pub(crate) async fn rows(
     narrow_list(
         &mut query,
         filter,
-        lower,
+        lower.max(signed(after)),
         upper.min(before.map_or(i64::MAX, signed)),
     );
     if !filter.kinds.contains(&EntryKind::Outcome) {

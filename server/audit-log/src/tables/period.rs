@@ -86,6 +86,21 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn search_steps_stay_inside_the_period() {
+        let directory = tempfile::tempdir().unwrap();
+        let log = log(directory.path()).await;
+        // Entries 6,000 to 6,199. Steps cover all of the day on which the period ends.
+        let mut filter = day(30);
+        filter.to = filter.to.map(|midnight| midnight.minus_ms(1));
+        let first = entries::end_of_step(&log, &filter, None, 150).await;
+        let first = first.unwrap().unwrap();
+        assert_eq!((first.before, first.remaining), (6_050, 50));
+        assert_eq!(first.day, "1970-01-31");
+        let second = entries::end_of_step(&log, &filter, Some(first.before), 50).await;
+        assert_eq!(second.unwrap(), None);
+    }
+
+    #[tokio::test]
     async fn filtered_lists_do_not_read_the_whole_log() {
         let directory = tempfile::tempdir().unwrap();
         let (log, steps) = (log(directory.path()).await, Arc::new(AtomicU64::new(0)));
@@ -115,7 +130,7 @@ mod tests {
             (quiet, 1),
         ] {
             let oldest = entries::list(&log, &filter, 0, 10).await.unwrap();
-            let newest = entries::rows(&log, &filter, None, 10).await.unwrap();
+            let newest = entries::rows(&log, &filter, 0, None, 10).await.unwrap();
             assert_eq!((oldest.len(), newest.len()), (expected, expected));
             // Reading an entry takes several steps.
             let steps = steps.swap(0, Ordering::Relaxed);

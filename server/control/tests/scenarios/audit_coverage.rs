@@ -178,6 +178,7 @@ const COVERED: &[&str] = &[
     "plans.upload_snapshot",
     "audit_log.entries",
     "audit_log.rows",
+    "audit_log.search",
     "audit_log.entry",
     "audit_log.proof",
     "audit_log.export",

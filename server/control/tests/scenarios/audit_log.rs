@@ -210,6 +210,47 @@ async fn text_filter_finds_person_cluster_member_and_summary() {
 }
 
 #[tokio::test]
+async fn search_in_steps_finds_each_row_once() {
+    let fixture = Fixture::small().await;
+    for number in 0..12 {
+        let text = ["A needle.", "A needle.", "Hay."][number % 3];
+        let peer = source(&format!("10.1.{number}.1"));
+        let access = &fixture.control.access;
+        let recorded = access.record_refusal(AuditAction::CrossSite, text, &peer);
+        recorded.await.unwrap();
+    }
+    let log = &fixture.control.audit_log;
+    let filter = Filter {
+        text: Some("needle".to_owned()),
+        ..Filter::default()
+    };
+    let all = log.rows(&fixture.ada, &filter, None, 50).await.unwrap();
+    assert_eq!(all.items.len(), 8);
+
+    // With a limit of one, a step also ends because its page is full.
+    for (step, limit) in [(1, 50), (2, 50), (5, 50), (5, 1)] {
+        let (mut found, mut before, mut pauses) = (Vec::new(), None, 0);
+        loop {
+            let searched = log.search(&fixture.ada, &filter, before, step, limit);
+            let (page, paused) = searched.await.unwrap();
+            assert!(page.items.len() <= usize::try_from(step).unwrap());
+            found.extend(page.items);
+            before = match (page.next, paused) {
+                (None, None) => break,
+                (Some(next), None) => Some(next.parse::<u64>().unwrap()),
+                (next, Some(paused)) => {
+                    assert_eq!((next, paused.remaining), (None, paused.before - 1));
+                    pauses += 1;
+                    Some(paused.before)
+                }
+            };
+        }
+        assert_eq!(found, all.items, "{step} {limit}");
+        assert!(limit == 1 || pauses >= 2, "{step}: {pauses}");
+    }
+}
+
+#[tokio::test]
 async fn rows_join_intent_and_outcome_and_can_be_filtered() {
     let fixture = Fixture::small().await;
     let change = fixture.done(&promote("n4")).await;

@@ -46,6 +46,7 @@ const PERMISSIONS: &[(&str, Permission)] = &[
     ("backups.create", Permission::Administer),
     ("audit_log.entries", Permission::ReadAudit),
     ("audit_log.rows", Permission::ReadAudit),
+    ("audit_log.search", Permission::ReadAudit),
     ("audit_log.entry", Permission::ReadAudit),
     ("audit_log.size", Permission::ReadAudit),
     ("audit_log.status", Permission::ReadAudit),
@@ -300,6 +301,11 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
         "audit_log.rows" => control
             .audit_log
             .rows(operator, &all, None, 1)
+            .await
+            .map(drop),
+        "audit_log.search" => control
+            .audit_log
+            .search(operator, &all, None, 1, 1)
             .await
             .map(drop),
         "audit_log.entry" => control.audit_log.entry(operator, 1).await.map(drop),
