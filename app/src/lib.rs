@@ -43,38 +43,31 @@ pub mod words;
 mod stream;
 
 /// Hydrates the server-rendered page below `base`, once the part of the program that it needs is
-/// loaded. Without that part the page stays static and shows a notice.
+/// loaded. Then calls the JavaScript function `done` of `start.js` with whether that has worked.
 #[cfg(feature = "hydrate")]
-pub fn hydrate(base: String) {
-    // Without a signed-in user there is no navigation, and only forms.
-    let rail = leptos::prelude::document().query_selector(".rail");
-    if !rail.is_ok_and(|rail| rail.is_some()) {
-        return;
-    }
-    wasm_bindgen_futures::spawn_local(async {
-        let location = leptos::prelude::window().location();
-        let path = location.pathname().unwrap_or_default();
-        let query = location.search().unwrap_or_default();
-        // Server functions are called by their path from the root unless a server URL is set.
-        let _already_set = server_fn::client::try_set_server_url(String::leak(base.clone()));
-        match pages::lazy_pages::load(base::BasePath(base).strip(&path), &query).await {
-            Ok(()) => leptos::mount::hydrate_body(app::App),
-            Err(lazy_part::PartNotLoaded) => show_static_notice(),
-        }
+pub fn hydrate(base: String, done: wasm_bindgen::JsValue) {
+    use wasm_bindgen::{JsCast as _, JsValue};
+
+    wasm_bindgen_futures::spawn_local(async move {
+        let result = hydrate_page(base).await;
+        let done: web_sys::js_sys::Function = done.unchecked_into();
+        let _never_throws = done.call1(&JsValue::NULL, &JsValue::from_bool(result.is_ok()));
     });
 }
 
-/// Writes HTML directly: Leptos would have to hydrate the page first.
 #[cfg(feature = "hydrate")]
-fn show_static_notice() {
-    let notice = format!(
-        "<p class=\"notice tone-warn\" role=\"alert\">{}. {} <a href=\"\">{}</a></p>",
-        words::PART_MISSING,
-        words::PART_MISSING_HINT,
-        words::RELOAD
-    );
-    if let Some(content) = leptos::prelude::document().get_element_by_id("content") {
-        // If even this fails, the page still has the server-rendered content.
-        let _ = content.insert_adjacent_html("afterbegin", &notice);
+async fn hydrate_page(base: String) -> Result<(), lazy_part::PartNotLoaded> {
+    // Without a signed-in user there is no navigation, and only forms.
+    let rail = leptos::prelude::document().query_selector(".rail");
+    if !rail.is_ok_and(|rail| rail.is_some()) {
+        return Ok(());
     }
+    let location = leptos::prelude::window().location();
+    let path = location.pathname().unwrap_or_default();
+    let query = location.search().unwrap_or_default();
+    // Server functions are called by their path from the root unless a server URL is set.
+    let _already_set = server_fn::client::try_set_server_url(String::leak(base.clone()));
+    pages::lazy_pages::load(base::BasePath(base).strip(&path), &query).await?;
+    leptos::mount::hydrate_body(app::App);
+    Ok(())
 }

@@ -8,8 +8,14 @@ use leptos::{nonce::use_nonce, prelude::*};
 use leptos_router::location::RequestUrl;
 
 use crate::{
-    app::App, assets::Assets, base::BasePath, initial_data::InitialData, theme::Theme, title, words,
+    app::App, assets::Assets, base::BasePath, initial_data::InitialData,
+    pages::lazy_pages::PagePart, theme::Theme, title, words,
 };
+
+const START: &str = include_str!("start.js");
+
+/// The name in `part!` of the part with the change dialog.
+const DIALOG_PART: &str = "opened";
 
 /// The whole document. The page's data, an [`InitialData`], must already be in context, so that the
 /// HTML is complete without scripts. Routes must be rendered with `SsrMode::Async`.
@@ -18,7 +24,9 @@ pub fn shell() -> impl IntoView {
     let initial = use_context::<InitialData>().unwrap_or_default();
     let base = BasePath(initial.base);
     let path = requested_path(&base);
-    document(&base, &path, initial.theme)
+    // The sign-in form is not hydrated.
+    let part = initial.session.and(PagePart::of_path(&path));
+    document(&base, &path, initial.theme, part)
 }
 
 /// The router matches below the base path; a proxy may have removed the base already.
@@ -36,17 +44,10 @@ fn requested_path(base: &BasePath) -> String {
     inside
 }
 
-fn document(base: &BasePath, path: &str, theme: Theme) -> AnyView {
+fn document(base: &BasePath, path: &str, theme: Theme, part: Option<PagePart>) -> AnyView {
     let assets = use_context::<Assets>().unwrap_or_default();
     let theme = (theme != Theme::System).then_some(theme.as_str());
-    let script = base.path(&assets.script);
-    let wasm = base.path(&assets.wasm);
-    let start = format!(
-        "import init,{{hydrate}} from {};init({{module_or_path:{}}}).then(()=>hydrate({}))",
-        quoted(&script),
-        quoted(&wasm),
-        quoted(&base.0),
-    );
+    let start = start_script(base, &assets, part);
     view! {
         <!DOCTYPE html>
         <html lang="en" data-theme=theme>
@@ -61,12 +62,15 @@ fn document(base: &BasePath, path: &str, theme: Theme) -> AnyView {
                 <link rel="preload" href=base.path(&assets.font) r#as="font" r#type="font/woff2" crossorigin="anonymous"/>
                 <link rel="icon" type="image/svg+xml" href=base.path(&assets.icon)/>
                 <link rel="manifest" href=base.path(&assets.manifest) crossorigin="use-credentials"/>
-                <link rel="modulepreload" href=script crossorigin="anonymous"/>
-                <link rel="preload" href=wasm r#as="fetch" r#type="application/wasm" crossorigin="anonymous"/>
-                <script type="module" nonce=use_nonce()>{start}</script>
+                <link rel="modulepreload" href=base.path(&assets.script) crossorigin="anonymous"/>
+                <link rel="modulepreload" href=base.path(&assets.part_loader) crossorigin="anonymous"/>
+                <link rel="preload" href=base.path(&assets.wasm) r#as="fetch" r#type="application/wasm" crossorigin="anonymous"/>
+                // With `async`, it listens for clicks before the first button is drawn.
+                <script type="module" r#async=true nonce=use_nonce()>{start}</script>
             </head>
             <body>
                 <App/>
+                <p id="start-status" class="start-status" aria-live="polite"></p>
             </body>
         </html>
     }
@@ -78,9 +82,33 @@ pub(crate) fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;")
 }
 
-/// A JavaScript string literal that cannot close its script element.
-fn quoted(text: &str) -> String {
-    serde_json::Value::from(text)
-        .to_string()
-        .replace('<', "\\u003c")
+/// `start.js`, after the object `page` with its files and texts.
+fn start_script(base: &BasePath, assets: &Assets, part: Option<PagePart>) -> String {
+    let files_of = |name: &str| -> Vec<String> {
+        let files = assets.parts.get(name).into_iter().flatten();
+        files.map(|file| base.path(file)).collect()
+    };
+    let page_files = part.map(|part| files_of(part.into())).unwrap_or_default();
+    let notice = format!(
+        "<p class=\"notice tone-warn\" role=\"alert\">{} {} <a href=\"\">{}</a></p>",
+        words::NOT_STARTED,
+        words::PART_MISSING_HINT,
+        words::RELOAD
+    );
+    let page = serde_json::json!({
+        "base": base.0,
+        "script": base.path(&assets.script),
+        "wasm": base.path(&assets.wasm),
+        "pageFiles": page_files,
+        "dialogFiles": files_of(DIALOG_PART),
+        "waiting": words::CLICK_WAITS,
+        "pressAgain": words::PRESS_AGAIN,
+        "failed": words::CLICK_FAILED,
+        "notice": notice,
+    });
+    // No text may close the script element.
+    let page = page.to_string().replace('<', "\\u003c");
+    let lines = START.lines().map(str::trim);
+    let code: Vec<&str> = lines.filter(|line| !line.starts_with("//")).collect();
+    format!("const page={page};{}", code.join("\n"))
 }

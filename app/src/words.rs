@@ -90,6 +90,11 @@ pub const LOADING: &str = "Loading";
 pub const PART_MISSING: &str = "This part of the page could not be loaded";
 pub const PART_MISSING_HINT: &str =
     "Quorate was updated, or it cannot be reached. Nothing was lost. Reload the page.";
+pub const NOT_STARTED: &str = "This page could not be loaded completely, so it does not update, and some buttons do not work.";
+pub const CLICK_WAITS: &str = "The page is still loading. Your click follows in a moment.";
+pub const PRESS_AGAIN: &str =
+    "The page was still loading, so nothing happened. Press the button again.";
+pub const CLICK_FAILED: &str = "This button could not be loaded. Reload the page.";
 pub const UPGRADED: &str = "Quorate was updated. Reload this page.";
 
 pub const NOT_FOUND: &str = "Page not found";

@@ -62,7 +62,7 @@ test("a page that cannot hydrate keeps the server's HTML", { tag: "@full" }, asy
   const page = await signedIn(demo);
   await blockParts(page);
   await page.goto(`${demo.address}/`);
-  await expect(page.getByRole("alert").filter({ hasText: LOAD_ERROR })).toBeVisible();
+  await expect(page.getByRole("alert").filter({ hasText: "This page could not be loaded completely" })).toBeVisible();
   await expect(page.getByRole("main").locator('a[href$="/clusters/demo"]').first()).toBeVisible();
 
   await page.unroute(PART);

@@ -5,23 +5,13 @@ import { checkAccessibility } from "../console/accessibility.ts";
 import { expect, test } from "../console/fixtures.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 import { liveStatus, openUserMenu } from "../pages/frame.ts";
+import { holdBack } from "../pages/network.ts";
 
 const TITLE = "Search or run a command";
 
 function paletteOf(page: Page) {
   const dialog = page.getByRole("dialog", { name: TITLE });
   return { dialog, field: dialog.getByRole("combobox"), selected: dialog.getByRole("option", { selected: true }) };
-}
-
-/** Holds back matching requests until the returned function is called. */
-async function holdBack(page: Page, url: RegExp, body = ""): Promise<() => void> {
-  let release = () => {};
-  const released = new Promise<void>((resolve) => (release = resolve));
-  await page.route(url, async (route) => {
-    if ((route.request().postData() ?? "").includes(body)) await released;
-    await route.continue();
-  });
-  return release;
 }
 
 test("the palette finds a member and opens an action's preview", async ({ demo, signedIn }) => {

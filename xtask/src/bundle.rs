@@ -3,6 +3,7 @@
 
 use std::{
     cmp::Reverse,
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -34,7 +35,11 @@ pub enum BuildProfile {
 pub struct Bundle {
     /// By name. A page starts with [`SCRIPT`] and [`WASM`]; the others are loaded on demand.
     pub files: Vec<(String, Vec<u8>)>,
+    pub part_files: PartFiles,
 }
+
+/// For each part that is loaded on demand, the names of all its files.
+pub type PartFiles = BTreeMap<String, Vec<String>>;
 
 pub const SCRIPT: &str = "quorate.js";
 pub const WASM: &str = "quorate_bg.wasm";
@@ -103,7 +108,7 @@ pub fn bind(
         fs::remove_dir_all(&folder)?;
     }
     let small = profile == BuildProfile::Release;
-    let main = split(compiled, &folder)?;
+    let (main, part_files) = split(compiled, &folder)?;
     Bindgen::new()
         .input_path(main)
         .web(true)
@@ -138,7 +143,7 @@ pub fn bind(
     };
     files.sort();
     downgrade_part_errors(&mut files)?;
-    Ok(Bundle { files })
+    Ok(Bundle { files, part_files })
 }
 
 /// The page itself reports a part that fails to load. If the user leaves the page while parts are
@@ -159,8 +164,8 @@ fn downgrade_part_errors(files: &mut [(String, Vec<u8>)]) -> anyhow::Result<()> 
 /// The file before wasm-bindgen processes it.
 const MAIN: &str = "main.wasm";
 
-/// Moves what only lazy pages need into separate files; returns the path of the rest.
-fn split(compiled: &Path, folder: &Path) -> anyhow::Result<PathBuf> {
+/// Moves what only lazy pages need into separate files; also returns the path of the rest.
+fn split(compiled: &Path, folder: &Path) -> anyhow::Result<(PathBuf, PartFiles)> {
     fs::create_dir_all(folder)?;
     let input = fs::read(compiled)?;
     let main = folder.join(MAIN);
@@ -175,7 +180,11 @@ fn split(compiled: &Path, folder: &Path) -> anyhow::Result<PathBuf> {
         "split off {} parts for lazy pages",
         split.split_modules.len()
     ));
-    Ok(main)
+    let part_files = split.prefetch_map.into_iter().map(|(part, stems)| {
+        let names: Vec<String> = stems.iter().map(|stem| format!("{stem}.wasm")).collect();
+        (part, names)
+    });
+    Ok((main, part_files.collect()))
 }
 
 /// Reads the file at `now` and returns it under its original name.

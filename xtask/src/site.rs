@@ -1,8 +1,8 @@
 //! Builds the folder with all files that a browser downloads, with hashed names and compressed copies.
 //!
 //! The manifest `site.json` lists the files that a page loads first:
-//! `{"js":…,"parts":…,"wasm":…,"css":…,"font":…}`. A file with a hash in its name never changes, so browsers can
-//! cache it without a time limit.
+//! `{"js":…,"parts":…,"wasm":…,"css":…,"font":…}`, and in `part_files` those of each lazy part. A file with a
+//! hash in its name never changes, so browsers can cache it without a time limit.
 
 use std::{
     collections::BTreeMap,
@@ -98,10 +98,16 @@ pub fn build(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<Pat
     for (name, content) in fonts.iter().chain(&public_files) {
         writer.write(name, content)?;
     }
+    let mut part_files = bundle.part_files;
+    for file in part_files.values_mut().flatten() {
+        let hashed = name_of(file.as_str()).context("a file of a lazy part is missing")?;
+        *file = hashed.to_owned();
+    }
     let manifest = serde_json::json!({
         "js": name_of(bundle::SCRIPT),
         "wasm": name_of(bundle::WASM),
         "parts": name_of(bundle::PARTS),
+        "part_files": part_files,
         "css": css,
         "font": fonts.first().map(|(name, _)| name),
     });

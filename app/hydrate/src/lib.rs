@@ -1,8 +1,8 @@
 //! The browser's entry point. It only calls the app.
 
-use wasm_bindgen::prelude::wasm_bindgen;
+use wasm_bindgen::{JsValue, prelude::wasm_bindgen};
 
 #[wasm_bindgen]
-pub fn hydrate(base: String) {
-    quorate_app::hydrate(base);
+pub fn hydrate(base: String, done: JsValue) {
+    quorate_app::hydrate(base, done);
 }

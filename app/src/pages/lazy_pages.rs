@@ -95,6 +95,32 @@ part! {
     }
 }
 
+/// A part with whole pages. Its name in lower case is the one in `part!`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub enum PagePart {
+    Overview,
+    Record,
+    Hosts,
+    Access,
+}
+
+impl PagePart {
+    /// The part with the page at `path`, below the base path.
+    #[must_use]
+    pub fn of_path(path: &str) -> Option<Self> {
+        match path.trim_matches('/').split('/').next().unwrap_or_default() {
+            "" | "issues" | "snapshots" => Some(Self::Overview),
+            "changes" | "plans" | "activity" | "audit" => Some(Self::Record),
+            "hosts" => Some(Self::Hosts),
+            "access" | "sign-in" => Some(Self::Access),
+            "clusters" if crate::title::readiness_cluster(path).is_some() => Some(Self::Overview),
+            "clusters" if path.trim_end_matches('/').ends_with("/groups") => Some(Self::Overview),
+            _ => None,
+        }
+    }
+}
+
 /// Loads the parts that the page at `path` (below the base path) needs with this query, because
 /// hydration cannot wait for them.
 ///
@@ -105,26 +131,24 @@ pub async fn load(path: &str, query: &str) -> Result<(), PartNotLoaded> {
     if document().get_element_by_id("open-maintenance").is_some() {
         super::cluster::maintenance::preload_open_maintenance().await?;
     }
-    match path.trim_matches('/').split('/').next().unwrap_or_default() {
-        "" | "issues" | "snapshots" => preload_overview().await?,
-        "changes" | "plans" | "activity" | "audit" => preload_record().await?,
-        "hosts" => {
+    match PagePart::of_path(path) {
+        Some(PagePart::Overview) => preload_overview().await?,
+        Some(PagePart::Record) => preload_record().await?,
+        Some(PagePart::Hosts) => {
             preload_hosts().await?;
             preload_host().await?;
         }
-        "access" => preload_access().await?,
-        "clusters" if crate::title::readiness_cluster(path).is_some() => preload_overview().await?,
-        "clusters" if path.trim_end_matches('/').ends_with("/groups") => {
-            preload_overview().await?;
+        Some(PagePart::Access) => {
+            preload_access().await?;
+            preload_sign_in().await?;
         }
-        "clusters" if document().get_element_by_id("hosts").is_some() => {
+        None if document().get_element_by_id("hosts").is_some() => {
             super::cluster::groups_summary::preload_groups_summary().await?;
         }
-        "clusters" if query.contains("member=") => {
-            super::cluster::member_panel::preload_member_panel().await?
+        None if query.contains("member=") => {
+            super::cluster::member_panel::preload_member_panel().await?;
         }
-        "sign-in" => preload_sign_in().await?,
-        _ => {}
+        None => {}
     }
     Ok(())
 }

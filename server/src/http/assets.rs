@@ -4,6 +4,7 @@
 //! other file with its ETag.
 
 use std::{
+    collections::BTreeMap,
     io::Read as _,
     sync::{LazyLock, OnceLock},
 };
@@ -55,12 +56,19 @@ pub fn names() -> Assets {
             .and_then(Value::as_str)
             .map_or(default, |name| format!("/assets/{name}"))
     };
+    let mut parts: BTreeMap<String, Vec<String>> =
+        serde_json::from_value(manifest["part_files"].clone()).unwrap_or_default();
+    for file in parts.values_mut().flatten() {
+        file.insert_str(0, "/assets/");
+    }
     let default = Assets::default();
     Assets {
         style: path("css", default.style),
         font: path("font", default.font),
         script: path("js", default.script),
+        part_loader: path("parts", default.part_loader),
         wasm: path("wasm", default.wasm),
+        parts,
         ..default
     }
 }

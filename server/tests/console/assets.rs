@@ -19,7 +19,13 @@ async fn page_assets_exist_and_are_cacheable_forever() {
         .unwrap();
     assert!(assets::is_built_in(), "{NO_SITE}");
     let names = assets::names();
-    for path in [&names.style, &names.font, &names.script, &names.wasm] {
+    for path in [
+        &names.style,
+        &names.font,
+        &names.script,
+        &names.part_loader,
+        &names.wasm,
+    ] {
         assert!(html.contains(path.as_str()), "{path}");
         let response = console
             .get(path)
@@ -36,6 +42,31 @@ async fn page_assets_exist_and_are_cacheable_forever() {
             .header("accept-encoding", "br")
             .header("if-none-match", tag);
         assert_eq!(again.send().await.unwrap().status(), 304, "{path}");
+    }
+}
+
+/// The names of the parts are text in `app/src/shell.rs`, so the compiler does not check them.
+#[tokio::test(flavor = "multi_thread")]
+async fn page_names_the_files_of_its_parts() {
+    assert!(assets::is_built_in(), "{NO_SITE}");
+    let console = Running::start().await;
+    let cookie = console.session(AccessRole::Admin).await;
+    let parts = assets::names().parts;
+    for (path, part) in [
+        ("/", "overview"),
+        ("/audit", "record"),
+        ("/hosts", "hosts"),
+        ("/access", "access"),
+        ("/clusters/sim", "opened"),
+    ] {
+        let response = console.get(path).header("cookie", &cookie).send().await;
+        let html = response.unwrap().text().await.unwrap();
+        assert!(!parts[part].is_empty(), "{part}");
+        for file in &parts[part] {
+            assert!(html.contains(file.as_str()), "{path}: {file}");
+            let response = console.get(file).send().await.unwrap();
+            assert_eq!(response.status(), 200, "{file}");
+        }
     }
 }
 

@@ -94,7 +94,8 @@ impl ActionRunner {
     }
 }
 
-/// A small button in a row of a table. `label` also names the row, for screen readers.
+/// A small button in a row of a table. `label` also names the row, for screen readers. It acts
+/// without a confirmation, so `start.js` must not replay an early click.
 #[must_use]
 pub fn row_button(text: &'static str, label: String, press: Callback<()>) -> AnyView {
     view! {
@@ -102,6 +103,7 @@ pub fn row_button(text: &'static str, label: String, press: Callback<()>) -> Any
             type="button"
             class="button button-small"
             aria-label=label
+            data-no-replay=""
             on:click=move |_| press.run(())
         >
             {text}

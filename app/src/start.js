@@ -1,0 +1,99 @@
+// Starts the browser's program, and keeps a click that comes before it runs. `shell.rs` puts this into
+// each page, without the comment lines, and defines `page` before it.
+
+const setStatus = (text) => {
+  const status = document.getElementById("start-status");
+  if (status) status.textContent = text;
+};
+
+// Fills the cache. Otherwise the program would ask for these files only once it runs, and then wait for them.
+const prefetched = new Set();
+function prefetch(files) {
+  for (const file of files.filter((file) => !prefetched.has(file))) {
+    prefetched.add(file);
+    // The program asks again, and reports a failure.
+    fetch(file, { redirect: "manual" }).then((response) => response.arrayBuffer()).catch(() => {});
+  }
+}
+// The style sheet has arrived by the first frame, so they do not compete with it.
+requestAnimationFrame(() => prefetch(page.pageFiles));
+// Most buttons open the dialog, and most visits press none.
+for (const type of ["pointerover", "focusin", "click"]) {
+  addEventListener(type, ({ target }) => target.closest?.("main button[type=button]") && prefetch(page.dialogFiles), true);
+}
+
+let state = "loading";
+// Only the last click counts.
+let pending;
+
+const nameOf = (button) => [button.id, button.getAttribute("aria-label"), button.textContent.trim()].join();
+
+function forget() {
+  pending?.button.removeAttribute("aria-busy");
+  pending = undefined;
+  setStatus("");
+}
+
+function refuse() {
+  setStatus(state === "failed" ? page.failed : page.pressAgain);
+}
+
+addEventListener("click", (event) => {
+  const control = event.target.closest?.("a, button");
+  if (!control) return;
+  forget();
+  // Links and the buttons of forms need no program.
+  if (state === "running" || !control.matches("button[type=button]:not([aria-disabled=true])")) return;
+  event.stopPropagation();
+  // A change must not happen seconds after its click, when the user may think that the click has failed.
+  if (state === "failed" || control.hasAttribute("data-no-replay")) return refuse();
+  pending = { button: control, name: nameOf(control) };
+  control.setAttribute("aria-busy", "true");
+  setStatus(page.waiting);
+}, true);
+
+addEventListener("keydown", (event) => event.key === "Escape" && forget(), true);
+
+// Only the program can send a form without a method. The browser would load the page again.
+addEventListener("submit", (event) => {
+  if (state === "running" || event.target.hasAttribute("method")) return;
+  event.preventDefault();
+  event.stopPropagation();
+  refuse();
+}, true);
+
+function replay() {
+  if (!pending) return;
+  const { button, name } = pending;
+  forget();
+  // A live update may have removed the button, or given it another purpose.
+  if (button.isConnected && nameOf(button) === name) button.click();
+  else refuse();
+}
+
+function fail(error) {
+  if (state !== "loading") return;
+  state = "failed";
+  console.warn(error);
+  const wasPending = pending !== undefined;
+  forget();
+  if (wasPending) refuse();
+  document.querySelector(".rail ~ .stage main")?.insertAdjacentHTML("afterbegin", page.notice);
+}
+
+// This is how a panic ends.
+addEventListener("error", ({ error }) => error instanceof WebAssembly.RuntimeError && fail(error));
+
+const parsed = new Promise((resolve) => (document.readyState === "loading" ? addEventListener("DOMContentLoaded", resolve) : resolve()));
+try {
+  const program = await import(page.script);
+  await program.default({ module_or_path: page.wasm });
+  await parsed;
+  if (!(await new Promise((done) => program.hydrate(page.base, done)))) throw new Error("a part is missing");
+  state = "running";
+  // The page finishes its start in the next frame: an open member panel would then cover the dialog.
+  setTimeout(() => requestAnimationFrame(replay));
+} catch (error) {
+  await parsed;
+  fail(error);
+}
