@@ -12,6 +12,9 @@ export const LIST_PEERS = "`bao operator raft list-peers` every second";
 /** The page that lists the members, and its row of the leader. */
 export const RAFT_PAGE = "/ui/vault/storage/raft";
 export const RAFT_PAGE_LEADER = "[data-raft-row]:has(.tag)";
+/** Its button "Snapshots", and the menu that this opens. */
+export const RAFT_PAGE_BUTTON = "button.toolbar-link";
+export const RAFT_PAGE_MENU = 'nav[aria-label="snapshots actions"]';
 
 /** Opens a browser context that is signed in to OpenBao's interface. */
 export async function signInToOpenBao(browser: Browser, address: string, openbao: OpenBao): Promise<BrowserContext> {

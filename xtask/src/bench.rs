@@ -20,7 +20,7 @@ use crate::{
 
 /// The measurements in `end2end/bench`, each in a file of this name.
 const IN_BROWSER: [(&str, &str); 12] = [
-    ("page", "bytes, requests and time to open a cluster's page"),
+    ("page", "a cluster's page on a fast and a slow link"),
     ("leader", "time until a new leader is visible"),
     ("watching", "audit lines and processor time for OpenBao"),
     (FLEET, "500 clusters: processor, stream, browser, memory"),
