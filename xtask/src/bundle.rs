@@ -61,7 +61,7 @@ const FEATURES: [&str; 6] = [
 /// # Errors
 /// If it does not compile.
 pub fn compile(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<PathBuf> {
-    toolchain::ensure_browser_target()?;
+    toolchain::ensure_target(BROWSER)?;
     let (cargo_profile, folder) = match profile {
         BuildProfile::Release => ("wasm-release", "wasm-release"),
         BuildProfile::Development | BuildProfile::Test => ("dev", "debug"),

@@ -21,6 +21,8 @@ pub fn run(workspace: &Workspace) -> ExitCode {
     let mut summary = Summary::default();
     summary.check("format", format(workspace));
     summary.check("lints for shell scripts", shell_lints(workspace));
+    summary.check("lints for workflows", workflow_lints(workspace));
+    summary.check("licenses and sources", dependencies(workspace));
     summary.check("documentation site", docs::build(workspace).map(drop));
     summary.check("lints for the server", server_lints(workspace));
     summary.check("lints for the browser", browser_lints(workspace));
@@ -33,6 +35,29 @@ pub fn format(workspace: &Workspace) -> anyhow::Result<()> {
     step::run(
         "checking the format",
         cargo(workspace).args(["fmt", "--all", "--check"]),
+    )
+}
+
+/// Advisories are left out: their database changes daily, and needs more than a registry.
+///
+/// # Errors
+/// If `deny.toml` does not allow the license or the source of a crate.
+pub fn dependencies(workspace: &Workspace) -> anyhow::Result<()> {
+    step::run(
+        "checking the licenses and sources of crates",
+        toolchain::builder(tools::CARGO_DENY.install(workspace, "cargo-deny")?)
+            .args(["--locked", "--workspace", "check", "licenses", "sources"])
+            .current_dir(workspace.root()),
+    )
+}
+
+fn workflow_lints(workspace: &Workspace) -> anyhow::Result<()> {
+    step::run(
+        "linting the workflows",
+        Command::new(tools::ACTIONLINT.install(workspace, "actionlint")?)
+            .arg("-shellcheck")
+            .arg(tools::SHELLCHECK.install(workspace, "shellcheck")?)
+            .current_dir(workspace.root()),
     )
 }
 
@@ -74,7 +99,7 @@ fn server_lints(workspace: &Workspace) -> anyhow::Result<()> {
 }
 
 fn browser_lints(workspace: &Workspace) -> anyhow::Result<()> {
-    toolchain::ensure_browser_target()?;
+    toolchain::ensure_target(BROWSER)?;
     step::run(
         "linting the browser's code",
         cargo(workspace)

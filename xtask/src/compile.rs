@@ -20,6 +20,41 @@ pub fn release(workspace: &Workspace) -> anyhow::Result<PathBuf> {
     Ok(program)
 }
 
+/// Builds the optimised program of a package. For another machine's target, which must be one of Linux,
+/// Debian's cross compiler links it.
+///
+/// # Errors
+/// If the build fails.
+pub fn release_for(workspace: &Workspace, package: &str, target: &str) -> anyhow::Result<PathBuf> {
+    let mut cargo = toolchain::cargo();
+    cargo.current_dir(workspace.root()).args([
+        "build",
+        "--release",
+        "--package",
+        package,
+        "--bin",
+        package,
+    ]);
+    if package == "quorate" {
+        cargo.env(
+            "QUORATE_SITE",
+            site::build(workspace, BuildProfile::Release)?,
+        );
+    }
+    let mut folder = workspace.target().to_owned();
+    // With `--target`, cargo would not reuse what it has built for this machine.
+    if target != toolchain::host()? {
+        toolchain::ensure_target(target)?;
+        let linker = format!("{}-gcc", target.replace("-unknown", ""));
+        cargo
+            .args(["--target", target, "--config"])
+            .arg(format!("target.{target}.linker='{linker}'"));
+        folder.push(target);
+    }
+    step::run(&format!("compiling {package} for {target}"), &mut cargo)?;
+    Ok(folder.join("release").join(package))
+}
+
 /// Builds `target/debug/quorate`.
 ///
 /// # Errors

@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 
-use crate::{step, workspace::Workspace};
+use crate::{step, system, toolchain, workspace::Workspace};
 
 /// The folder with the files that pin versions.
 pub const PINS: &str = "server/test-support/programs";
@@ -25,6 +25,12 @@ pub enum Source {
         package: &'static str,
         version: &'static str,
         sha256: &'static str,
+    },
+    /// A crate that has the tool's name, compiled with its own lock file. Only for tools that the other
+    /// sources lack, because it takes minutes.
+    Crate {
+        version: &'static str,
+        features: &'static str,
     },
     /// Python packages. The file in [`PINS`] has their versions and hashes.
     Pip {
@@ -52,7 +58,9 @@ impl Source {
     pub fn install(&self, workspace: &Workspace, name: &str) -> anyhow::Result<PathBuf> {
         let folder = workspace.tools().join("installed").join(name);
         let (path, pins) = match self {
-            Self::Conda { .. } => (folder.join("bin").join(name), String::new()),
+            Self::Conda { .. } | Self::Crate { .. } => {
+                (folder.join("bin").join(name), String::new())
+            }
             Self::Debian { path, .. } => (folder.join(path), String::new()),
             Self::Pip { requirements, path } => {
                 let pins = fs::read_to_string(workspace.path(PINS).join(requirements))?;
@@ -91,33 +99,56 @@ impl Source {
                     .env("PYTHONPATH", RATTLER.install(workspace, "rattler")?)
                     .env("RATTLER_CACHE_DIR", workspace.tools().join("cache/conda")),
             ),
-            Self::Pip { requirements, .. } => step::run(
-                &format!("installing {name} with pip"),
-                Command::new("python3")
-                    .args([
-                        "-m",
-                        "pip",
-                        "install",
-                        "--quiet",
-                        "--no-deps",
-                        "--no-compile",
-                    ])
-                    .args(["--require-hashes", "--only-binary=:all:"])
-                    .args(["--disable-pip-version-check", "--target"])
+            Self::Crate { version, features } => step::run(
+                &format!("compiling {name} {version} (minutes, once)"),
+                toolchain::cargo()
+                    .args(["install", "--locked", "--version", version])
+                    .args(["--features", features, name, "--root"])
                     .arg(folder)
-                    .arg("--requirement")
-                    .arg(workspace.path(PINS).join(requirements))
-                    .env("PIP_ROOT_USER_ACTION", "ignore"),
+                    .env("CARGO_PROFILE_RELEASE_LTO", "false"),
             ),
-            Self::Debian { packages, .. } => unpack_debian(workspace, packages, folder),
+            Self::Pip { requirements, .. } => {
+                system::require(&[system::PIP])?;
+                step::run(
+                    &format!("installing {name} with pip"),
+                    Command::new("python3")
+                        .args([
+                            "-m",
+                            "pip",
+                            "install",
+                            "--quiet",
+                            "--no-deps",
+                            "--no-compile",
+                        ])
+                        .args(["--require-hashes", "--only-binary=:all:"])
+                        .args(["--disable-pip-version-check", "--target"])
+                        .arg(folder)
+                        .arg("--requirement")
+                        .arg(workspace.path(PINS).join(requirements))
+                        .env("PIP_ROOT_USER_ACTION", "ignore"),
+                )
+            }
+            Self::Debian { packages, .. } => unpack_debian(workspace, None, packages, folder),
         }
     }
 }
 
-fn unpack_debian(workspace: &Workspace, packages: &[&str], folder: &Path) -> anyhow::Result<()> {
+/// `foreign`: Debian's name of another machine's architecture.
+///
+/// # Errors
+/// If the packages cannot be downloaded.
+pub fn unpack_debian(
+    workspace: &Workspace,
+    foreign: Option<&str>,
+    packages: &[&str],
+    folder: &Path,
+) -> anyhow::Result<()> {
     static HAS_LISTS: OnceLock<()> = OnceLock::new();
     // The machine's own package lists may be missing or old, and only root can renew them.
-    let cache = workspace.tools().join("cache/apt");
+    let cache = workspace.tools().join(match foreign {
+        Some(architecture) => format!("cache/apt-{architecture}"),
+        None => "cache/apt".to_owned(),
+    });
     let archives = cache.join("archives");
     let _ = fs::remove_dir_all(&archives);
     fs::create_dir_all(archives.join("partial"))?;
@@ -128,9 +159,15 @@ fn unpack_debian(workspace: &Workspace, packages: &[&str], folder: &Path) -> any
             .args(["-qq", "-oDebug::NoLocking=1"])
             .arg(format!("-oDir::State::lists={}/lists", cache.display()))
             .arg(format!("-oDir::Cache={}", cache.display()));
+        if let Some(architecture) = foreign {
+            command
+                .arg(format!("-oAPT::Architecture={architecture}"))
+                .arg(format!("-oAPT::Architectures={architecture}"))
+                .arg("-oDir::State::status=/dev/null");
+        }
         command
     };
-    if HAS_LISTS.set(()).is_ok() {
+    if foreign.is_some() || HAS_LISTS.set(()).is_ok() {
         step::run("reading Debian's package lists", apt().arg("update"))?;
     }
     step::run(

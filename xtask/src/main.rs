@@ -46,7 +46,7 @@ usage: cargo xtask COMMAND
                   --site: only the files for browsers, target/site)
   demo [ARGS]     build, then run `quorate demo ARGS`
   dev [ARGS]      run the demo, and restart it whenever a source file changes
-  check           check format and lints
+  check           check format, lints, and the licenses of crates
   test [FILTER]   run the checks and the main tests, also on real clusters and in a browser
                   (--quick: only tests that need no other program;
                   --full [PART…]: all tests, or those of some parts;
@@ -60,6 +60,8 @@ usage: cargo xtask COMMAND
                   (--seconds 60 for each target)
   package         create the Debian package, the archive and the container image in target/package
                   (--test: also install, upgrade and purge them in a fresh Debian)
+  client          create the archive with the client for this machine, Linux or macOS, in target/client
+  release         create and check all files of a release, for amd64 and arm64, in target/dist
   bench [NAME…]   build, then measure what Quorate costs and how fast it is, next to what people use
                   without it, and print a table (--help lists the measurements)
   docs            build the documentation as a searchable site in target/docs
@@ -100,6 +102,12 @@ fn run(command: &str, rest: &[String]) -> anyhow::Result<ExitCode> {
             let packages = package::build(&workspace)?;
             package::check_contents(&workspace, &packages)?;
             package::test_installation(&workspace, &packages).map(|()| ExitCode::SUCCESS)
+        }
+        ("client", []) => package::client::build(&workspace).map(|()| ExitCode::SUCCESS),
+        ("release", []) => {
+            let release = package::release::build(&workspace)?;
+            package::release::check(&workspace, &release)?;
+            Ok(done(release))
         }
         ("docs", []) => docs::build(&workspace).map(done),
         ("docs", ["--serve"]) => docs::serve(&workspace).map(|()| ExitCode::SUCCESS),

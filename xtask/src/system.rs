@@ -10,7 +10,7 @@ use anyhow::bail;
 
 use crate::step;
 
-/// A program on the `PATH`, and the Debian package that has it.
+/// A program on the `PATH` or the absolute path of a file, and the Debian package that has it.
 pub type Program = (&'static str, &'static str);
 
 pub const CHROMIUM: Program = ("chromium", "chromium");

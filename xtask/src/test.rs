@@ -225,10 +225,12 @@ fn run_part(
 
 fn run_suite(workspace: &Workspace, selection: Selection, suite: Suite, summary: &mut Summary) {
     match suite {
-        Suite::Format | Suite::Seeds | Suite::Packages if selection.filter.is_some() => {}
+        Suite::Format | Suite::Seeds | Suite::Packages | Suite::Release
+            if selection.filter.is_some() => {}
         Suite::Format => {
             summary.check("format", check::format(workspace));
             summary.check("format of Go", golang::check_format(workspace));
+            summary.check("licenses and sources", check::dependencies(workspace));
         }
         Suite::Seeds => summary.check("seeds", rust::check_seeds(workspace, selection)),
         Suite::Xtask => {
@@ -265,10 +267,24 @@ fn run_suite(workspace: &Workspace, selection: Selection, suite: Suite, summary:
                 .is_some()
             {
                 summary.stage("size and packages", |summary| {
-                    check_release(workspace, summary)
+                    check_packages(workspace, summary)
                 });
             }
         }
+        Suite::Release => run_release_tests(workspace, selection, summary),
+    }
+}
+
+fn run_release_tests(workspace: &Workspace, selection: Selection, summary: &mut Summary) {
+    const CONTENTS: &str = "contents of the release";
+    if let Some(release) = summary.stage(RELEASE_BUILD, |_| package::release::build(workspace))
+        && let Some(program) =
+            summary.stage(CONTENTS, |_| package::release::check(workspace, &release))
+    {
+        summary.add(TestResult::new(CONTENTS, Outcome::Passed));
+        summary.stage("tests under emulation", |summary| {
+            rust::run_emulated_tests(workspace, selection, &program, summary)
+        });
     }
 }
 
@@ -339,12 +355,16 @@ fn run_go_and_journeys(
     ended
 }
 
-fn check_release(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result<()> {
+fn check_packages(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result<()> {
     const INSTALLATION: &str = "installation of the packages";
     summary.check("size of the browser's download", check::size(workspace));
+    summary.check(
+        "client for macOS",
+        package::client::check_for_macos(workspace),
+    );
     let packages = package::build(workspace)?;
     let contents = package::check_contents(workspace, &packages);
-    summary.check("contents of the packages", contents);
+    summary.check("contents of the packages", contents.map(drop));
     if tiers::has_rights_of_root() {
         summary.check(
             INSTALLATION,

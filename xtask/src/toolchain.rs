@@ -1,6 +1,6 @@
-//! The Rust tools: cargo and the browser's target.
+//! The Rust tools: cargo and its targets.
 
-use std::{env, ffi::OsStr, path::Path, process::Command};
+use std::{env, ffi::OsStr, path::PathBuf, process::Command};
 
 use anyhow::bail;
 
@@ -35,34 +35,46 @@ pub fn lint_while_compiling(cargo: &mut Command) {
         .env("CLIPPY_ARGS", "--deny__CLIPPY_HACKERY__warnings");
 }
 
-/// Ensures that code for the browser can be compiled. `rust-toolchain.toml` lists the target, but
-/// not every rustup installs the listed targets.
+/// Ensures that code for this target can be compiled. `rust-toolchain.toml` lists only that of the browser,
+/// and not every rustup installs the listed targets.
 ///
 /// # Errors
 /// If the target is missing and there is no rustup to add it.
-pub fn ensure_browser_target() -> anyhow::Result<()> {
-    if has_browser_target() {
+pub fn ensure_target(target: &str) -> anyhow::Result<()> {
+    let library = sysroot()?.join("lib/rustlib").join(target).join("lib");
+    if library.is_dir() {
         return Ok(());
     }
     if !step::succeeds("rustup", &["--version"]) {
         bail!(
-            "the Rust target {BROWSER} is missing and there is no rustup to add it; \
-             install Rust by rustup, or the standard library for {BROWSER} next to your Rust"
+            "the Rust target {target} is missing and there is no rustup to add it; \
+             install Rust by rustup, or the standard library for {target} next to your Rust"
         );
     }
     step::run(
-        &format!("adding the Rust target {BROWSER}"),
-        Command::new("rustup").args(["target", "add", BROWSER]),
+        &format!("adding the Rust target {target}"),
+        Command::new("rustup").args(["target", "add", target]),
     )
 }
 
-fn has_browser_target() -> bool {
+/// The folder in which Rust is installed.
+///
+/// # Errors
+/// If rustc fails.
+pub fn sysroot() -> anyhow::Result<PathBuf> {
+    ask_rustc("sysroot").map(PathBuf::from)
+}
+
+/// The target of this machine.
+///
+/// # Errors
+/// If rustc fails.
+pub fn host() -> anyhow::Result<String> {
+    ask_rustc("host-tuple")
+}
+
+fn ask_rustc(question: &str) -> anyhow::Result<String> {
     let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
-    step::output_of(rustc, &["--print", "sysroot"]).is_some_and(|sysroot| {
-        Path::new(&sysroot)
-            .join("lib/rustlib")
-            .join(BROWSER)
-            .join("lib")
-            .is_dir()
-    })
+    let answer = step::read(Command::new(rustc).args(["--print", question]))?;
+    Ok(answer.trim().to_owned())
 }

@@ -28,6 +28,34 @@ pub const MDBOOK: Source = Source::Conda {
     sha256: "2657d098213214b835a905e8fadb4e07420e74743462e3fa8951c5b7cc6e1947",
 };
 
+/// The checks install these two themselves.
+pub const CARGO_DENY: Source = Source::Conda {
+    package: "cargo-deny",
+    version: "0.19.0",
+    sha256: "2fde7b941f0dbffabd1bbf73bd28bc7f68b122b3aa096fb8da26feca76000ce8",
+};
+pub const ACTIONLINT: Source = Source::Conda {
+    package: "actionlint",
+    version: "1.7.12",
+    sha256: "1fff5ee0d83045ef90104ca83f52b4c44feb4ab2036fc7903fe9733f50721209",
+};
+
+/// A release installs these three itself.
+pub const CARGO_ABOUT: Source = Source::Crate {
+    version: "0.9.3",
+    features: "cli",
+};
+pub const SYFT: Source = Source::Conda {
+    package: "syft",
+    version: "1.44.0",
+    sha256: "52dd0df33a38f6c4d226431bba6da36e6af9a7ed85d1f30c6909bb307bca5f90",
+};
+pub const HELM: Source = Source::Conda {
+    package: "kubernetes-helm",
+    version: "4.2.0",
+    sha256: "3ffe57d53a8e727ac8c896efad0c2cd334bda2aa9d79332a0b63beccbbff693b",
+};
+
 const QUICK: [Tool; 1] = [(
     "cargo-nextest",
     Source::Conda {
@@ -114,14 +142,7 @@ const FULL: [Tool; 17] = [
             sha256: "c08a38880c25d4e5ac2be81f308530d3be55a25b7ee6cbeea67552a449273c7e",
         },
     ),
-    (
-        "helm",
-        Source::Conda {
-            package: "kubernetes-helm",
-            version: "4.2.0",
-            sha256: "3ffe57d53a8e727ac8c896efad0c2cd334bda2aa9d79332a0b63beccbbff693b",
-        },
-    ),
+    ("helm", HELM),
     (
         "caddy",
         Source::Conda {
@@ -230,7 +251,7 @@ fn system_programs(tier: Tier) -> Vec<Program> {
         programs.extend([
             ("bwrap", "bubblewrap"),
             ("strace", "strace"),
-            ("dpkg-shlibdeps", "dpkg-dev"),
+            ("readelf", "binutils"),
             ("systemd-analyze", "systemd"),
         ]);
     }

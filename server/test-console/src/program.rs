@@ -21,8 +21,10 @@ pub struct Program {
     pub token: String,
 }
 
+/// The test build, unless `cargo xtask test` names another one.
 fn executable() -> PathBuf {
-    let path = std::env::var_os("CARGO_BIN_EXE_quorate");
+    let path = std::env::var_os("QUORATE_TEST_PROGRAM")
+        .or_else(|| std::env::var_os("CARGO_BIN_EXE_quorate"));
     path.expect("cargo names the program for the tests of its crate")
         .into()
 }

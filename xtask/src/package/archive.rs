@@ -38,6 +38,17 @@ impl Archive {
         self.entry(path, EntryType::Regular, mode, ROOT, content)
     }
 
+    /// Adds files that everybody can read, with paths relative to `folder`.
+    ///
+    /// # Errors
+    /// Like [`Archive::file`].
+    pub fn files(&mut self, folder: &str, files: &[(String, Vec<u8>)]) -> io::Result<()> {
+        for (path, content) in files {
+            self.file(&format!("{folder}/{path}"), 0o644, content)?;
+        }
+        Ok(())
+    }
+
     /// Adds a folder that is not like the others, which belong to root and are readable by everybody.
     ///
     /// # Errors

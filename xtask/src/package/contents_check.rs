@@ -1,12 +1,17 @@
 //! Checks what the packages contain, without installing them. Takes seconds.
 
-use std::{fs, path::Path, process::Command};
+use std::{
+    fs,
+    os::unix::fs::{PermissionsExt as _, symlink},
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 
-use super::{Packages, VERSION};
-use crate::{step, workspace::Workspace};
+use super::{Architecture, Packages, VERSION, create_empty_folder, notices, read};
+use crate::{step, system, workspace::Workspace};
 
 /// Modes and owners matter: the configuration may contain secrets.
 const DEBIAN: &str = "\
@@ -28,7 +33,6 @@ drwxr-xr-x 0/0 usr/share/
 drwxr-xr-x 0/0 usr/share/doc/
 drwxr-xr-x 0/0 usr/share/doc/quorate/
 -rw-r--r-- 0/0 usr/share/doc/quorate/copyright
--rw-r--r-- 0/0 usr/share/doc/quorate/OFL.txt
 drwxr-xr-x 0/0 usr/share/doc/quorate/examples/
 -rw-r--r-- 0/0 usr/share/doc/quorate/examples/nginx.conf
 -rw-r--r-- 0/0 usr/share/doc/quorate/examples/rolling-reboot.yml
@@ -39,6 +43,9 @@ drwxr-xr-x 0/0 usr/share/quorate/
 -rw-r--r-- 0/0 usr/share/quorate/prometheus-alerts.yml
 -rw-r--r-- 0/0 usr/share/quorate/grafana-dashboard.json
 -rw-r--r-- 0/0 usr/share/doc/quorate/changelog.gz
+-rw-r--r-- 0/0 usr/share/doc/quorate/LICENSE
+-rw-r--r-- 0/0 usr/share/doc/quorate/NOTICES.txt
+-rw-r--r-- 0/0 usr/share/doc/quorate/NOTICES-rust.html
 drwxr-xr-x 0/0 usr/share/bash-completion/
 drwxr-xr-x 0/0 usr/share/bash-completion/completions/
 -rw-r--r-- 0/0 usr/share/bash-completion/completions/quorate
@@ -59,22 +66,106 @@ const MANUAL_PAGE: &str = "-rw-r--r-- 0/0 usr/share/man/man1/quorate-";
 const MAX_EXPOSURE: &str = "--threshold=20";
 /// Maximum size of the program in bytes.
 const MAX_PROGRAM_SIZE: u64 = 80_000_000;
+/// A sample of each kind of notice: crates of the server and of the pages, a crate's own file, the fonts, and
+/// the messages.
+const NOTICE_SAMPLES: [&str; 7] = [
+    "\n  sqlx ",
+    "crates of the pages:",
+    "NOTICE.txt of object_store",
+    "The Inter Project Authors",
+    "Noto Sans",
+    "Jille Timmermans",
+    "definitions of etcd",
+];
+
+/// The folder into which the packages of one architecture were unpacked.
+pub struct Unpacked {
+    architecture: Architecture,
+    folder: PathBuf,
+}
+
+impl Unpacked {
+    pub fn archive(&self) -> PathBuf {
+        self.folder.join(format!("quorate-{VERSION}"))
+    }
+
+    fn debian(&self) -> PathBuf {
+        self.folder.join("debian")
+    }
+
+    fn image(&self) -> PathBuf {
+        self.folder.join("image")
+    }
+
+    /// The program itself, or a script that runs it under emulation with the libraries of the image.
+    ///
+    /// # Errors
+    /// If QEMU is missing.
+    pub fn runnable(&self, program: &Path) -> anyhow::Result<PathBuf> {
+        if self.architecture.is_native() {
+            return Ok(program.to_owned());
+        }
+        // QEMU prefers each file of this folder to the machine's, so it has only the libraries.
+        let root = self.folder.join("emulation");
+        create_empty_folder(&root)?;
+        symlink(self.image().join("lib"), root.join("lib"))?;
+        let qemu = format!("qemu-{}", self.architecture.name);
+        let qemu = system::find(&qemu).with_context(|| format!("{qemu} is missing"))?;
+        let script = program.with_extension("sh");
+        let [qemu, root, program] = [qemu.as_path(), root.as_path(), program].map(Path::display);
+        fs::write(
+            &script,
+            format!("#!/bin/sh\nexec '{qemu}' -L '{root}' '{program}' \"$@\"\n"),
+        )?;
+        fs::set_permissions(&script, fs::Permissions::from_mode(0o755))?;
+        Ok(script)
+    }
+}
 
 /// # Errors
 /// The first problem.
-pub fn run(workspace: &Workspace, packages: &Packages) -> anyhow::Result<()> {
-    step::log("checking the packages");
+pub fn run(workspace: &Workspace, packages: &Packages) -> anyhow::Result<Unpacked> {
+    let architecture = packages.architecture;
+    step::log(&format!(
+        "checking the packages for {}",
+        architecture.debian
+    ));
     let folder = workspace.target().join("package-contents");
-    if folder.exists() {
-        fs::remove_dir_all(&folder)?;
-    }
-    fs::create_dir_all(&folder)?;
-    debian_package(&packages.debian, &folder.join("debian"))?;
-    archive(&packages.archive, &folder)?;
-    image(&packages.image)
+    let unpacked = Unpacked {
+        architecture,
+        folder: folder.join(architecture.debian),
+    };
+    create_empty_folder(&unpacked.folder)?;
+    image(&packages.image, &unpacked)?;
+    debian_package(&packages.debian, &unpacked)?;
+    archive(&packages.archive, &unpacked)?;
+    have_same_program_and_notices(&unpacked)?;
+    Ok(unpacked)
 }
 
-fn debian_package(package: &Path, root: &Path) -> anyhow::Result<()> {
+fn have_same_program_and_notices(unpacked: &Unpacked) -> anyhow::Result<()> {
+    let mut files = vec![("usr/bin", "quorate")];
+    files.extend(notices::NAMES.map(|name| ("usr/share/doc/quorate", name)));
+    for (folder, name) in files {
+        let in_archive = read(&unpacked.archive().join(name))?;
+        for root in [unpacked.debian(), unpacked.image()] {
+            let path = root.join(folder).join(name);
+            ensure!(
+                read(&path)? == in_archive,
+                "{} differs from the file in the archive",
+                path.display()
+            );
+        }
+    }
+    let text = fs::read_to_string(unpacked.archive().join(notices::NOTICES))?;
+    for sample in NOTICE_SAMPLES {
+        ensure!(text.contains(sample), "the notices lack {sample:?}");
+    }
+    Ok(())
+}
+
+fn debian_package(package: &Path, unpacked: &Unpacked) -> anyhow::Result<()> {
+    let root = unpacked.debian();
     let (package, folder) = (package.to_string_lossy(), root.to_string_lossy());
     let contents = step::output_of("dpkg-deb", &["--contents", &package]);
     let contents = contents.context("dpkg-deb cannot read the package")?;
@@ -90,8 +181,13 @@ fn debian_package(package: &Path, root: &Path) -> anyhow::Result<()> {
         contents == DEBIAN,
         "the Debian package contains, with other modes or paths than expected:\n{contents}"
     );
-    let version = step::output_of("dpkg-deb", &["--field", &package, "Version"]);
-    ensure!(version.as_deref() == Some(VERSION), "version {version:?}");
+    for (field, expected) in [
+        ("Version", VERSION),
+        ("Architecture", unpacked.architecture.debian),
+    ] {
+        let value = step::output_of("dpkg-deb", &["--field", &package, field]);
+        ensure!(value.as_deref() == Some(expected), "{field}: {value:?}");
+    }
 
     step::run(
         "unpacking the Debian package",
@@ -106,6 +202,7 @@ fn debian_package(package: &Path, root: &Path) -> anyhow::Result<()> {
         size <= MAX_PROGRAM_SIZE,
         "the program has {size} bytes; the limit is {MAX_PROGRAM_SIZE}"
     );
+    let program = unpacked.runnable(&program)?;
     has_version(&program)?;
     step::run(
         "checking the installed configuration",
@@ -113,7 +210,7 @@ fn debian_package(package: &Path, root: &Path) -> anyhow::Result<()> {
             .args(["check", "--config"])
             .arg(root.join("etc/quorate/quorate.toml")),
     )?;
-    crate::system::require(&[("systemd-analyze", "systemd")])?;
+    system::require(&[("systemd-analyze", "systemd")])?;
     step::run(
         "checking the units",
         // The folder has no other units.
@@ -134,20 +231,24 @@ fn debian_package(package: &Path, root: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn archive(archive: &Path, folder: &Path) -> anyhow::Result<()> {
-    step::run(
-        "unpacking the archive",
+/// # Errors
+/// If tar fails.
+pub fn extract(archive: &Path, folder: &Path) -> anyhow::Result<()> {
+    fs::create_dir_all(folder)?;
+    step::run_quietly(
         Command::new("tar")
             .arg("--extract")
             .arg("--file")
             .arg(archive)
             .arg("--directory")
             .arg(folder),
-    )?;
-    let folder = folder.join(format!("quorate-{VERSION}"));
+    )
+}
+
+fn archive(archive: &Path, unpacked: &Unpacked) -> anyhow::Result<()> {
+    extract(archive, &unpacked.folder)?;
+    let folder = unpacked.archive();
     for name in [
-        "LICENSE",
-        "OFL.txt",
         "grafana-dashboard.json",
         "prometheus-alerts.yml",
         "quorate.toml",
@@ -159,10 +260,12 @@ fn archive(archive: &Path, folder: &Path) -> anyhow::Result<()> {
     ] {
         ensure!(folder.join(name).is_file(), "the archive lacks {name}");
     }
-    has_version(&folder.join("quorate"))
+    has_version(&unpacked.runnable(&folder.join("quorate"))?)
 }
 
-fn has_version(program: &Path) -> anyhow::Result<()> {
+/// # Errors
+/// If the program does not run, or has another version.
+pub fn has_version(program: &Path) -> anyhow::Result<()> {
     let version = step::output_of(program, &["--version"]);
     let expected = format!("quorate {VERSION}");
     ensure!(
@@ -174,22 +277,24 @@ fn has_version(program: &Path) -> anyhow::Result<()> {
 }
 
 /// The image does not run as root. Whether it runs at all is part of the installation test.
-fn image(image: &Path) -> anyhow::Result<()> {
-    let file = |path: &str| {
-        let mut archive = tar::Archive::new(fs::File::open(image)?);
-        let entry = archive
-            .entries()?
-            .filter_map(Result::ok)
-            .find(|entry| entry.path().is_ok_and(|found| found == Path::new(path)))
-            .with_context(|| format!("the image lacks {path}"))?;
-        anyhow::Ok(serde_json::from_reader::<_, Value>(entry)?)
-    };
+fn image(image: &Path, unpacked: &Unpacked) -> anyhow::Result<()> {
+    let layout = unpacked.folder.join("oci");
+    extract(image, &layout)?;
+    let json = |path: PathBuf| anyhow::Ok(serde_json::from_slice::<Value>(&read(&path)?)?);
     let blob = |descriptor: &Value| {
         let digest = descriptor["digest"].as_str().unwrap_or_default();
-        file(&format!("blobs/{}", digest.replace(':', "/")))
+        layout.join("blobs").join(digest.replace(':', "/"))
     };
-    let manifest = blob(&file("index.json")?["manifests"][0])?;
-    let user = &blob(&manifest["config"])?["config"]["User"];
+    let architecture = unpacked.architecture.debian;
+    let index = json(blob(&json(layout.join("index.json"))?["manifests"][0]))?;
+    let mut variants = index["manifests"].as_array().into_iter().flatten();
+    let variant = variants
+        .find(|variant| variant["platform"]["architecture"] == architecture)
+        .with_context(|| format!("the image lacks {architecture}"))?;
+    let manifest = json(blob(variant))?;
+    let config = json(blob(&manifest["config"]))?;
+    ensure!(config["architecture"] == architecture, "{config}");
+    let user = &config["config"]["User"];
     ensure!(user == "65532:65532", "the image runs as {user}");
-    Ok(())
+    extract(&blob(&manifest["layers"][0]), &unpacked.image())
 }

@@ -1,14 +1,11 @@
 //! The Debian package. Its unit, scripts and configuration are in `packaging/`.
 
-use std::{env, fs, path::Path, process::Command};
+use std::env;
 
-use anyhow::{Context as _, bail};
-
-use super::{Archive, Contents, FONT_LICENSE, architecture, gzip};
-use crate::{system, workspace::Workspace};
+use super::{Archive, Contents, gzip, libraries};
 
 /// Where files are installed, their modes, and where they are in the repository.
-const FILES: [(&str, u32, &str); 14] = [
+const FILES: [(&str, u32, &str); 13] = [
     ("etc/quorate/quorate.toml", 0o640, "packaging/quorate.toml"),
     (
         "usr/lib/systemd/system/quorate.service",
@@ -35,7 +32,6 @@ const FILES: [(&str, u32, &str); 14] = [
         0o644,
         "packaging/debian/copyright",
     ),
-    ("usr/share/doc/quorate/OFL.txt", 0o644, FONT_LICENSE),
     (
         "usr/share/doc/quorate/examples/nginx.conf",
         0o644,
@@ -99,18 +95,20 @@ pub fn package(
         0o644,
         &gzip(&contents.source("CHANGELOG.md")?)?,
     )?;
-    for (path, content) in &contents.generated {
-        data.file(&format!("usr/{path}"), 0o644, content)?;
-    }
+    data.files("usr/share/doc/quorate", contents.notices)?;
+    data.files("usr", contents.generated)?;
     let data = data.finish()?;
 
     let mut control = Archive::new(contents.time);
     let fields = String::from_utf8(contents.source("packaging/debian/control")?)?
         .replace("@VERSION@", version)
         .replace("@MAINTAINER@", &maintainer())
-        .replace("@ARCHITECTURE@", architecture())
+        .replace("@ARCHITECTURE@", contents.architecture.debian)
         .replace("@SIZE@", &(data.len() / 1024).to_string())
-        .replace("@LIBRARIES@", &contents.libraries);
+        .replace(
+            "@LIBRARIES@",
+            &libraries::dependencies(contents.oldest_glibc),
+        );
     control.file("control", 0o644, fields.as_bytes())?;
     control.file("conffiles", 0o644, b"/etc/quorate/quorate.toml\n")?;
     for script in ["postinst", "prerm", "postrm"] {
@@ -140,34 +138,6 @@ fn maintainer() -> String {
         "{name} <{}>",
         variable("DEBEMAIL", "maintainers@quorate.example")
     )
-}
-
-/// The packages with the shared libraries that the program needs, in the versions that it needs.
-///
-/// # Errors
-/// If Debian's tool for this is missing and cannot be installed, or fails.
-pub fn libraries(workspace: &Workspace, program: &Path) -> anyhow::Result<String> {
-    system::require(&[("dpkg-shlibdeps", "dpkg-dev")])?;
-    // It reads the description of a source package, which may be empty.
-    let folder = workspace.target().join("shlibdeps");
-    fs::create_dir_all(folder.join("debian"))?;
-    fs::write(folder.join("debian/control"), "")?;
-    let output = Command::new("dpkg-shlibdeps")
-        .arg("-O")
-        .arg(program)
-        .current_dir(folder)
-        .output()?;
-    if !output.status.success() {
-        bail!(
-            "dpkg-shlibdeps: {}",
-            String::from_utf8_lossy(&output.stderr)
-        );
-    }
-    let found = String::from_utf8(output.stdout)?;
-    let libraries = found.trim().strip_prefix("shlibs:Depends=");
-    Ok(libraries
-        .context("dpkg-shlibdeps found no libraries")?
-        .to_owned())
 }
 
 /// A Debian package is an archive in the format of `ar`.

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path, process::Command};
 
-use super::{gzip, read};
+use super::{Files, create_empty_folder, gzip, read};
 use crate::{step, workspace::Workspace};
 
 /// Each shell, and where it finds the scripts of Debian's packages.
@@ -16,17 +16,14 @@ const COMPLETIONS: [(&str, &str); 3] = [
 ///
 /// # Errors
 /// If the program or gzip fails.
-pub fn files(workspace: &Workspace, program: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
+pub fn files(workspace: &Workspace, program: &Path) -> anyhow::Result<Files> {
     let mut files = Vec::new();
     for (shell, path) in COMPLETIONS {
         let script = step::read(Command::new(program).args(["completions", shell]))?;
         files.push((path.to_owned(), script.into_bytes()));
     }
     let folder = workspace.target().join("manual-pages");
-    if folder.exists() {
-        fs::remove_dir_all(&folder)?;
-    }
-    fs::create_dir_all(&folder)?;
+    create_empty_folder(&folder)?;
     step::run_quietly(
         Command::new(program)
             .args(["manual-pages", "--out"])

@@ -3,9 +3,13 @@
 /// These tests have limits for memory and time, which only the release build has to meet.
 pub const LOAD_TESTS: &str = "binary_id(=quorate::console) & test(/^load::/)";
 
+/// These tests need the arm64 program of the release.
+pub const EMULATED_TESTS: &str = "binary_id(=quorate::full) & test(/^emulated::/)";
+
 /// Tests that run together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Suite {
+    /// Also the licenses and sources of crates.
     Format,
     /// Each saved seed belongs to a test.
     Seeds,
@@ -23,6 +27,8 @@ pub enum Suite {
     JourneysOnPostgresql,
     /// The sizes, contents and installation of the packages.
     Packages,
+    /// The contents of the release, and [`EMULATED_TESTS`].
+    Release,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -51,7 +57,7 @@ pub const PARTS: &[Part] = &[
     Part {
         name: "incidents",
         suites: &[Suite::Rust(
-            "binary_id(=quorate::full) - test(/^(api_fuzzing|chart|hosts|maintenance)::/)",
+            "binary_id(=quorate::full) - test(/^(api_fuzzing|chart|emulated|hosts|maintenance)::/)",
         )],
     },
     Part {
@@ -126,11 +132,15 @@ pub const PARTS: &[Part] = &[
             Suite::Load,
         ],
     },
+    Part {
+        name: "release",
+        suites: &[Suite::Release],
+    },
 ];
 
 /// The filterset of [`Suite::OtherRust`].
 pub fn other_rust_tests() -> String {
-    let mut rest = format!("all() - ({LOAD_TESTS})");
+    let mut rest = format!("all() - ({LOAD_TESTS}) - ({EMULATED_TESTS})");
     for suite in PARTS.iter().flat_map(|part| part.suites) {
         if let Suite::Rust(tests) = suite {
             rest.push_str(&format!(" - ({tests})"));

@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{
     Database, Selection,
-    parts::LOAD_TESTS,
+    parts::{EMULATED_TESTS, LOAD_TESTS},
     seeds,
     summary::{Outcome, Summary, TestResult},
 };
@@ -260,6 +260,24 @@ pub fn run_load_tests(
         program: Some(program),
         ..Pass::load_tests(selection)
     };
+    pass.run(workspace, |result| summary.add(result))
+}
+
+/// # Errors
+/// If cargo-nextest fails, or finds no such test.
+pub fn run_emulated_tests(
+    workspace: &Workspace,
+    selection: Selection,
+    program: &Path,
+    summary: &mut Summary,
+) -> anyhow::Result<()> {
+    let pass = Pass {
+        tests: EMULATED_TESTS,
+        program: Some(program),
+        ..Pass::new(selection)
+    };
+    let list = step::read(&mut pass.nextest(workspace, "list"))?;
+    ensure!(!list.trim().is_empty(), "no test matches {EMULATED_TESTS}");
     pass.run(workspace, |result| summary.add(result))
 }
 
