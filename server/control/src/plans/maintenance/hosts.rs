@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use futures::future::join_all;
+use futures::{StreamExt as _, stream};
 use parking_lot::Mutex;
 use quorate_domain::{
     host_jobs::{self, HostStatus, HostedClusters},
@@ -16,6 +16,7 @@ use quorate_domain::{
     maintenance, permission, text,
 };
 use quorate_driver_api::RestartTest;
+use quorate_limits::POLLED_LIST;
 use quorate_model::{
     ClusterName, Expect, HostAnswer, HostList, HostOutageCause, HostRow, HostSummary, Maintenance,
     MaintenanceTarget, Permission, StopPreview, Verb,
@@ -33,6 +34,9 @@ const TEST_HOLDS: Duration = Duration::from_secs(600);
 const TEST_EVERY: Duration = Duration::from_secs(60);
 /// How long a page waits for tests before it shows that they still run.
 const PAGE_WAITS: Duration = Duration::from_secs(2);
+/// The same for the whole list, which leaves time for one slow test.
+const LIST_WAITS: Duration = Duration::from_secs(25);
+const TESTS_AT_ONCE: usize = 32;
 /// The most hosts on a page.
 const MOST_ROWS: usize = 100;
 
@@ -77,16 +81,25 @@ impl Maintenances {
     /// All hosts of the clusters that `operator` may see, after new polls and tests.
     pub async fn hosts(&self, operator: &Operator) -> Vec<HostSummary> {
         self.monitor.refresh(operator, None).await;
-        let monitors = self.monitor.visible_clusters(operator);
-        let tests: Vec<_> = monitors
-            .map(|monitor| Arc::clone(&self.restart_tests).run(monitor))
-            .collect();
-        futures::join!(join_all(tests), self.monitor.resolve_hosts(&[]));
+        let mut monitors = Vec::from_iter(self.monitor.visible_clusters(operator));
+        if monitors.len() > POLLED_LIST.most_usize() {
+            monitors.retain(|monitor| !self.restart_tests.has_result(monitor.name()));
+        }
+        let tests = stream::iter(monitors).for_each_concurrent(TESTS_AT_ONCE, |monitor| {
+            Arc::clone(&self.restart_tests).run(monitor)
+        });
+        let tests = tokio::time::timeout(LIST_WAITS, tests);
+        let (_others_still_unknown, ()) = futures::join!(tests, self.monitor.resolve_hosts(&[]));
         // The tests may have taken a while.
         self.monitor.refresh(operator, None).await;
         let survey = HostSurvey::new(self, operator);
-        let hosts = survey.hosts();
-        hosts.iter().map(|host| survey.row(host).summary).collect()
+        let mut summaries = Vec::new();
+        for host in survey.hosts() {
+            summaries.push(survey.row(&host).summary);
+            // Thousands of hosts take seconds.
+            tokio::task::yield_now().await;
+        }
+        summaries
     }
 
     /// The first hosts that match `filter`, by the last polls.
