@@ -26,6 +26,7 @@ mod fixture;
 mod host_outages;
 mod hosts;
 mod installations;
+mod large_fleet;
 mod maintenance;
 mod maintenance_endings;
 mod monitoring;

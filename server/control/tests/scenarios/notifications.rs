@@ -51,6 +51,10 @@ impl Receiver {
         Arc::new(receiver)
     }
 
+    pub fn accepted(&self) -> Vec<Notification> {
+        self.accepted.lock().unwrap().clone()
+    }
+
     /// How often it received the start and the end of this issue.
     pub fn reports_about(&self, subject: Subject) -> (usize, usize) {
         let (code, member) = subject;
