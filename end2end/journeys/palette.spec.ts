@@ -79,6 +79,7 @@ test("shortcuts are listed, work, and can be switched off", async ({ demo, signe
   await expect(page.getByRole("main").locator("tbody tr").nth(1).getByRole("link").first()).toBeFocused();
   await page.keyboard.press("Enter");
   await expect(page).toHaveURL(/\?member=/);
+  await expect(page.getByRole("heading", { name: "Where it runs" })).toBeVisible();
   await page.keyboard.type("gf");
   await expect(page.getByRole("heading", { level: 1 })).toHaveText(/Fleet/);
 

@@ -125,7 +125,9 @@ fn sentence(cluster: &ClusterView, member: &MemberView) -> AnyView {
 /// `shown` is `None` if it could not be read.
 pub(super) fn sections(member: LiveMember, shown: Signal<Option<ShownMember>>) -> AnyView {
     let now = use_live().now;
-    let charts = reactive_view(move || match shown.get() {
+    // Leaving the page changes the live state, which runs these views once more after `shown` is disposed.
+    let shown = move || shown.try_get().flatten();
+    let charts = reactive_view(move || match shown() {
         None => hint(words::NOT_LOADED),
         Some(shown) if shown.charts.is_empty() => hint(words::NO_CHARTS),
         Some(shown) => {
@@ -139,7 +141,7 @@ pub(super) fn sections(member: LiveMember, shown: Signal<Option<ShownMember>>) -
     });
     let evidence = reactive_view(move || member.with_view(evidence));
     let location = reactive_view(move || {
-        let shown = shown.get().unwrap_or_default();
+        let shown = shown().unwrap_or_default();
         let certificate = shown
             .certificate_expires
             .map(|at| words::certificate(at, now.get()));
@@ -148,7 +150,7 @@ pub(super) fn sections(member: LiveMember, shown: Signal<Option<ShownMember>>) -
     let identifiers = reactive_view(move || member.read(identifiers));
     let activity = reactive_view(move || {
         let today = now.get_untracked().day();
-        let events = shown.get()?.activity;
+        let events = shown()?.activity;
         let lines: Vec<AnyView> = events
             .iter()
             .map(|event| history::line(event, &today))
