@@ -126,12 +126,19 @@ fn parser<T: 'static>(
     move |text| parse(text).ok_or_else(|| expected.to_owned())
 }
 
+/// Even one core gets several threads. Otherwise a long computation, such as a page with thousands of clusters,
+/// would stop all polls until their members seem not to respond.
+fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    tokio::runtime::Builder::new_multi_thread()
+        .worker_threads(cores.max(4))
+        .enable_all()
+        .build()
+}
+
 /// Runs an async command.
 fn wait_for(work: impl Future<Output = anyhow::Result<Exit>>) -> Exit {
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build();
-    let done = runtime
+    let done = runtime()
         .map_err(anyhow::Error::from)
         .and_then(|runtime| runtime.block_on(work));
     done.unwrap_or_else(|error| errors::failed(&error))

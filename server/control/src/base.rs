@@ -68,6 +68,12 @@ impl Core {
         }
     }
 
+    /// The pause of a loop whose work grows with the fleet and its issues: `usual`, or longer if the work of this round
+    /// `took` so long that the loop would need more than a twentieth of a core.
+    pub(crate) fn pause_after(took: Duration, usual: Duration) -> Duration {
+        (took * 20).clamp(usual, usual * 10)
+    }
+
     /// Writes the audit entry, then runs `act`. If `act` fails, adds a second entry about the failure.
     /// Runs to its end even if the caller disconnects.
     pub(crate) async fn recorded<T: Send + 'static>(

@@ -197,10 +197,12 @@ impl Notifications {
     /// Updates the issues until Quorate stops. Reads them like a list of clusters does, which does not
     /// cause more frequent polls.
     pub(crate) async fn watch_issues(self) {
-        while self.core.wait_unless_stopping(CHECK_EVERY).await {
+        let mut pause = CHECK_EVERY;
+        while self.core.wait_unless_stopping(pause).await {
             if self.issues.receiver_count() == 0 {
                 continue;
             }
+            let began = Instant::now();
             let now = self.core.now();
             let clusters = self.monitor.clusters.values();
             let recovering = self.monitor.clusters.values();
@@ -224,6 +226,7 @@ impl Notifications {
                 is_complete: Instant::now() >= *self.complete_at.lock(),
             };
             self.issues.send_replace(Arc::new(current));
+            pause = Core::pause_after(began.elapsed(), CHECK_EVERY);
         }
     }
 }
@@ -245,7 +248,12 @@ impl Delivery {
         let name = self.receiver.settings().name.clone();
         let mut issues = self.service.issues.subscribe();
         let mut saved = self.state.durable();
+        let mut next_round = Instant::now();
         loop {
+            let round = async {
+                tokio::time::sleep_until(next_round).await;
+                issues.changed().await
+            };
             tokio::select! {
                 biased;
                 // The database may just have come back.
@@ -260,8 +268,9 @@ impl Delivery {
                     self.next_attempt = Instant::now();
                     continue;
                 }
-                _ = issues.changed() => {}
+                _ = round => {}
             }
+            let began = Instant::now();
             let current = Arc::clone(&issues.borrow_and_update());
             let now = self.service.core.now();
             let selector = &self.receiver.settings().selector;
@@ -281,6 +290,7 @@ impl Delivery {
                 .merge(visible, &current.hosts, &open, is_monitored, now);
             self.state
                 .update(&visible, severity, current.is_complete, now);
+            next_round = began + Core::pause_after(began.elapsed(), CHECK_EVERY * 9 / 10);
             if Instant::now() >= self.next_attempt
                 && let Some(notification) = self.due(now)
             {

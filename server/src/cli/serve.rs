@@ -77,7 +77,7 @@ async fn serve(
     // Each term has a runtime of its own, so that none of its tasks survives into the next one.
     let terms = tokio::task::spawn_blocking(move || {
         while !stop.is_cancelled() {
-            let runtime = tokio::runtime::Runtime::new()?;
+            let runtime = super::runtime()?;
             runtime.block_on(run_term(&mut reloader, &mut requests, &stop))?;
         }
         Ok(Exit::Done)

@@ -10,9 +10,10 @@ use quorate_domain::{
     hosts::{KnownHost, Placement},
 };
 use quorate_model::{Answer, Issue, PortState, Timestamp};
+use tokio::time::Instant;
 
 use super::ClusterMonitor;
-use crate::{Monitor, Operator};
+use crate::{Core, Monitor, Operator};
 
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const CONNECT_WITHIN: Duration = Duration::from_millis(1_500);
@@ -129,21 +130,27 @@ impl Monitor {
 
     /// An idle cluster would notice the outage only many seconds later.
     async fn poll_neighbors(&self) {
-        while self.core.wait_unless_stopping(CHECK_EVERY).await {
+        let mut pause = CHECK_EVERY;
+        while self.core.wait_unless_stopping(pause).await {
+            let began = Instant::now();
             for (_, monitor) in self.unpolled_neighbors() {
                 monitor.open();
             }
+            pause = Core::pause_after(began.elapsed(), CHECK_EVERY);
         }
     }
 
     async fn test_connections(&self) {
         let mut round = 0_u64;
-        while self.core.wait_unless_stopping(CHECK_EVERY).await {
+        let mut pause = CHECK_EVERY;
+        while self.core.wait_unless_stopping(pause).await {
+            let began = Instant::now();
             round += 1;
             let mut tests = Vec::new();
             for member in self.members_to_test(round) {
                 tests.push(self.test_connection(member));
             }
+            pause = Core::pause_after(began.elapsed(), CHECK_EVERY);
             let all = stream::iter(tests)
                 .buffer_unordered(CONNECTIONS_AT_ONCE)
                 .count();

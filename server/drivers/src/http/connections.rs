@@ -255,7 +255,7 @@ impl Connections {
         }
         let began = Instant::now();
         let turn = match &self.pool {
-            Some(pool) => pool.turn(&origin, wait / 4, builder).await,
+            Some(pool) => pool.turn(&origin, wait / 2, builder).await,
             None => Turn::alone(builder()),
         };
         let turn = turn.map_err(describe)?;

@@ -5,7 +5,7 @@
 //! allowance for all of them, so an outage of many clusters cannot delay the others. Polls of a cluster that somebody
 //! views or changes do not come here.
 
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
 use futures::FutureExt as _;
 use quorate_limits::{EXTRA_POLLS, POLLS};
@@ -15,6 +15,11 @@ use tokio::{
 };
 
 const STARTS_PER_SECOND: u64 = 1_000;
+/// These polls often need new connections. If something that many clusters share is slow, such as DNS or a load
+/// balancer, they must slow down too, or they would time out and cause more of their kind.
+const EXTRA_AT_ONCE: usize = 16;
+/// An extra poll that takes longer waits for a silent member, and no longer counts.
+const EXTRA_COUNTS_FOR: Duration = Duration::from_millis(500);
 /// Clusters that were added together have their routine complete polls together, until this has spread them.
 const ROUTINE_COMPLETE_POLLS_PER_SECOND: u64 = 25;
 
@@ -22,6 +27,7 @@ pub(crate) struct PollPace {
     running: Semaphore,
     starts: Turns,
     extra: Turns,
+    running_extra: Semaphore,
     routine_complete: Turns,
 }
 
@@ -31,6 +37,7 @@ impl Default for PollPace {
             running: Semaphore::new(POLLS.most_usize()),
             starts: Turns::per_second(STARTS_PER_SECOND),
             extra: Turns::per_second(EXTRA_POLLS.most),
+            running_extra: Semaphore::new(EXTRA_AT_ONCE),
             routine_complete: Turns::per_second(ROUTINE_COMPLETE_POLLS_PER_SECOND),
         }
     }
@@ -48,12 +55,31 @@ impl PollPace {
     }
 
     /// Waits for the allowance of a poll that is not regular.
-    pub(super) async fn extra(&self) {
+    pub(super) async fn extra(&self) -> Allowance<'_> {
+        let running = self.running_extra.acquire().await.ok();
         self.extra.wait().await;
+        Allowance(running)
     }
 
     pub(super) fn allows_routine_complete_poll(&self) -> bool {
         self.routine_complete.try_take()
+    }
+}
+
+/// For one poll. The default is for those that are regular or requested.
+#[derive(Default)]
+pub(super) struct Allowance<'a>(Option<SemaphorePermit<'a>>);
+
+impl Allowance<'_> {
+    pub(super) async fn spend<T>(self, poll: impl Future<Output = T>) -> T {
+        let mut poll = pin!(poll);
+        if self.0.is_some()
+            && let Ok(result) = tokio::time::timeout(EXTRA_COUNTS_FOR, &mut poll).await
+        {
+            return result;
+        }
+        drop(self);
+        poll.await
     }
 }
 
@@ -92,7 +118,8 @@ mod tests {
         let pace = PollPace::default();
         let began = Instant::now();
         let within = Duration::from_millis(2_995);
-        let waits = join_all((0..1_000).map(|_| timeout(within, pace.extra()))).await;
+        let poll = async || pace.extra().await.spend(async {}).await;
+        let waits = join_all((0..1_000).map(|_| timeout(within, poll()))).await;
         assert_eq!(waits.iter().flatten().count(), 300);
         // Those that gave up leave no debt.
         pace.extra().await;
@@ -100,13 +127,30 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    async fn slow_extra_polls_start_less_often() {
+        for (takes_ms, started) in [(400, 5 * EXTRA_AT_ONCE), (60_000, 4 * EXTRA_AT_ONCE)] {
+            let pace = PollPace::default();
+            let count = std::cell::Cell::new(0);
+            let polls = join_all((0..1_000).map(|_| async {
+                let allowance = pace.extra().await;
+                count.set(count.get() + 1);
+                allowance
+                    .spend(sleep(Duration::from_millis(takes_ms)))
+                    .await;
+            }));
+            let _never_ends = timeout(Duration::from_millis(1_900), polls).await;
+            assert_eq!(count.get(), started, "{takes_ms}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
     async fn silent_clusters_do_not_delay_a_regular_poll() {
         let pace = PollPace::default();
         let silent = join_all((0..1_000).map(|_| async {
             loop {
-                pace.extra().await;
+                let allowance = pace.extra().await;
                 let _running = pace.start().await;
-                sleep(super::super::POLL_TIMEOUT).await;
+                allowance.spend(sleep(super::super::POLL_TIMEOUT)).await;
             }
         }));
         let regular = async {

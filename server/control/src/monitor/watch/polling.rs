@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     ClusterMonitor, Demand, POLL_TIMEOUT,
     assessment::{apply_observation, assess},
+    pace::Allowance,
     traffic,
 };
 use crate::{
@@ -74,13 +75,12 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
     let mut first_poll = None;
     let pace = &service.poll_pace;
     // A first poll opens connections and reads everything.
-    if monitor.group.is_none() {
-        tokio::select! {
-            () = service.core.stopping.cancelled() => return,
-            () = pace.extra() => {}
-            () = monitor.poll_request.notified() => {}
-        }
-    }
+    let mut allowance = tokio::select! {
+        () = service.core.stopping.cancelled() => return,
+        allowance = pace.extra() => allowance,
+        () = monitor.poll_request.notified() => Allowance::default(),
+        () = std::future::ready(()), if monitor.group.is_some() => Allowance::default(),
+    };
     loop {
         let slot = tokio::select! {
             () = service.core.stopping.cancelled() => return,
@@ -100,7 +100,7 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
             (began, depth)
         };
         let discovery_ends = *first_poll.get_or_insert(began) + DISCOVERY;
-        let poll = poll(service, monitor, began, depth, discovery_ends);
+        let poll = allowance.spend(poll(service, monitor, began, depth, discovery_ends));
         if AssertUnwindSafe(poll).catch_unwind().await.is_err() {
             tracing::error!(cluster = %monitor.name(), "evaluating a poll panicked");
             service
@@ -109,12 +109,12 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
             tokio::time::sleep(monitor.intervals().active).await;
         }
         drop(slot);
-        tokio::select! {
+        allowance = tokio::select! {
             () = service.core.stopping.cancelled() => return,
-            () = wait_until_due(service, monitor, began) => {}
-            () = monitor.poll_request.notified() => {}
-            () = pushed(&mut pushes) => {}
-        }
+            allowance = wait_until_due(service, monitor, began) => allowance,
+            () = monitor.poll_request.notified() => Allowance::default(),
+            () = pushed(&mut pushes) => Allowance::default(),
+        };
         tokio::select! {
             () = service.core.stopping.cancelled() => return,
             () = tokio::time::sleep_until(began + MIN_POLL_INTERVAL) => {}
@@ -124,15 +124,18 @@ async fn poll_loop(service: &Monitor, monitor: &Arc<ClusterMonitor>) {
 
 /// Waits for the poll after the one that `began`. If it is due before the regular one and nobody waits for it, it
 /// takes turns with those of other clusters.
-async fn wait_until_due(service: &Monitor, monitor: &ClusterMonitor, began: Instant) {
-    let pause = pause(monitor);
-    tokio::time::sleep_until(began + pause).await;
-    if !monitor.is_urgent() {
-        let regular = began + monitor.intervals().idle.mul_f64(1.0 - JITTER);
-        if Instant::now() < regular {
-            let _regular_anyway = tokio::time::timeout_at(regular, service.poll_pace.extra()).await;
-        }
+async fn wait_until_due<'a>(
+    service: &'a Monitor,
+    monitor: &ClusterMonitor,
+    began: Instant,
+) -> Allowance<'a> {
+    tokio::time::sleep_until(began + pause(monitor)).await;
+    let regular = began + monitor.intervals().idle.mul_f64(1.0 - JITTER);
+    if monitor.is_urgent() || Instant::now() >= regular {
+        return Allowance::default();
     }
+    let extra = tokio::time::timeout_at(regular, service.poll_pace.extra());
+    extra.await.unwrap_or_default()
 }
 
 async fn wait_for_slot<'a>(
