@@ -13,6 +13,7 @@
 //! ```
 
 mod address_policy;
+mod connection;
 mod connections;
 mod error;
 pub(crate) mod grpc;
@@ -30,10 +31,10 @@ pub use connections::{Call, Reply, Stream};
 pub(crate) use connections::{Connections, RequestKind};
 pub use error::RequestError;
 pub(crate) use handshake::read_certificate;
+use http::Method;
 pub(crate) use pool::Budget;
 use quorate_driver_api::parse_origin;
 use quorate_model::Note;
-use reqwest::{ClientBuilder, Method, redirect};
 use serde_json::Value;
 pub(crate) use servers::{ServerFacts, ends_soon};
 pub use tls::TlsError;
@@ -45,6 +46,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Connections to one cluster, with its certificate authorities and client certificate. Cheap to
 /// clone.
+///
+/// It uses HTTP/1, so that a frozen peer blocks only one connection. With HTTP/2 all calls would share one, and
+/// would continue to use it after the peer has recovered.
 #[derive(Clone, Debug)]
 pub struct Client {
     reads: Connections,
@@ -57,12 +61,14 @@ impl Client {
     /// # Errors
     /// If the certificates cannot be used.
     pub fn new(connection: &ConnectionSettings) -> Result<Self, ConnectError> {
-        Ok(Self::with_factory(&factory(connection)?, connection))
+        Ok(Self::with_factory(&factory(connection)?))
     }
 
-    fn with_factory(factory: &ConnectionFactory, connection: &ConnectionSettings) -> Self {
-        let (reads, changes) = connections(factory, connection, base_builder, |reads| reads);
-        Self { reads, changes }
+    fn with_factory(factory: &ConnectionFactory) -> Self {
+        Self {
+            reads: factory.for_reads(),
+            changes: factory.for_changes(),
+        }
     }
 
     /// A read. The total timeout is 1 s unless [`Call::within`] sets another.
@@ -105,17 +111,11 @@ pub(crate) struct Http2 {
     pub changes: Connections,
 }
 
-/// How long sent data may stay unacknowledged by TCP before the connection is closed. All HTTP/2
-/// calls share one connection; without this limit, calls to a peer that was cut off would continue
-/// to use the dead one for a long time.
-#[cfg(target_os = "linux")]
-const UNACKNOWLEDGED: Duration = Duration::from_secs(2);
-
 impl Http2 {
     /// # Errors
     /// If the certificates cannot be used.
     pub fn new(connection: &ConnectionSettings) -> Result<Self, ConnectError> {
-        Ok(Self::with_factory(factory(connection)?, connection))
+        Ok(Self::with_factory(factory(connection)?))
     }
 
     /// Also returns a client for HTTP/1. Both share their limits and what they know about the servers.
@@ -124,18 +124,16 @@ impl Http2 {
     /// If the certificates cannot be used.
     pub fn with_http1(connection: &ConnectionSettings) -> Result<(Self, Client), ConnectError> {
         let factory = factory(connection)?;
-        let client = Client::with_factory(&factory, connection);
-        Ok((Self::with_factory(factory, connection), client))
+        let client = Client::with_factory(&factory);
+        Ok((Self::with_factory(factory), client))
     }
 
-    fn with_factory(factory: ConnectionFactory, connection: &ConnectionSettings) -> Self {
-        let base = || base_builder().http2_prior_knowledge();
-        let (reads, changes) = connections(&factory.for_http2(), connection, base, |reads| {
-            #[cfg(target_os = "linux")]
-            let reads = reads.tcp_user_timeout(UNACKNOWLEDGED);
-            reads
-        });
-        Self { reads, changes }
+    fn with_factory(factory: ConnectionFactory) -> Self {
+        let factory = factory.for_http2();
+        Self {
+            reads: factory.for_reads(),
+            changes: factory.for_changes(),
+        }
     }
 }
 
@@ -144,25 +142,6 @@ fn factory(connection: &ConnectionSettings) -> Result<ConnectionFactory, Connect
         cluster: connection.name.clone(),
         source,
     })
-}
-
-/// Connections to one cluster for reads, and others for changes. `base` has the settings of both, `reads`
-/// adds those of the former.
-fn connections(
-    factory: &ConnectionFactory,
-    connection: &ConnectionSettings,
-    base: fn() -> ClientBuilder,
-    reads: fn(ClientBuilder) -> ClientBuilder,
-) -> (Connections, Connections) {
-    // Shorter than the timeout of the whole call, so that a change that found no connection is known
-    // not to have been sent.
-    let connect = CONNECT_TIMEOUT.min(connection.change_timeout / 2);
-    let reads = move || reads(base().connect_timeout(CONNECT_TIMEOUT));
-    let changes = move || base().connect_timeout(connect);
-    (
-        factory.connections(reads, RequestKind::Details),
-        factory.connections(changes, RequestKind::Change),
-    )
 }
 
 /// Parses the origin of a server: scheme http or https, a host, and nothing after the port.
@@ -248,19 +227,6 @@ pub(crate) fn without_credentials(text: &str) -> String {
         }
         _ => text.to_owned(),
     }
-}
-
-fn base_builder() -> ClientBuilder {
-    reqwest::Client::builder()
-        .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")))
-        .redirect(redirect::Policy::none())
-        .retry(reqwest::retry::never())
-        .no_proxy()
-        .referer(false)
-        .tls_info(true)
-        // A frozen peer must block only one connection. With HTTP/2 all calls would share one, and
-        // would continue to use it after the peer has recovered.
-        .http1_only()
 }
 
 #[cfg(test)]

@@ -205,7 +205,7 @@ mod tests {
     fn note_in(body: &str) -> Option<String> {
         let reply = Reply {
             status: 200,
-            headers: reqwest::header::HeaderMap::new(),
+            headers: http::header::HeaderMap::new(),
             body: body.to_owned().into(),
             certificate: None,
         };

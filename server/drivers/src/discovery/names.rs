@@ -12,7 +12,6 @@ use hickory_resolver::{
     net::{NetError, runtime::TokioRuntimeProvider},
 };
 use quorate_driver_api::NameResolver;
-use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 
 /// Timeout for one query to one server, and the number of attempts.
 const TIMEOUT: std::time::Duration = std::time::Duration::from_secs(2);
@@ -77,17 +76,10 @@ impl HostResolver {
         builder.options_mut().attempts = ATTEMPTS;
         builder.build().ok().map(Self)
     }
-}
 
-impl Resolve for HostResolver {
-    fn resolve(&self, name: Name) -> Resolving {
-        let resolver = self.0.clone();
-        Box::pin(async move {
-            let found = resolver.lookup_ip(name.as_str()).await?;
-            let addresses: Vec<SocketAddr> =
-                found.iter().map(|ip| SocketAddr::new(ip, 0)).collect();
-            let addresses: Addrs = Box::new(addresses.into_iter());
-            Ok(addresses)
-        })
+    /// The addresses have the port 0.
+    pub(crate) async fn resolve(&self, name: &str) -> Result<Vec<SocketAddr>, NetError> {
+        let found = self.0.lookup_ip(name).await?;
+        Ok(found.iter().map(|ip| SocketAddr::new(ip, 0)).collect())
     }
 }

@@ -9,9 +9,9 @@
 use std::{collections::BTreeMap, fmt, net::SocketAddr, time::Duration};
 
 use hickory_resolver::proto::rr::{RData, rdata::SRV};
+use http::header::HeaderName;
 use quorate_limits::SEED_ADDRESSES;
 use quorate_model::Secret;
-use reqwest::header::HeaderName;
 use serde::Deserialize;
 use tokio::time::timeout;
 use url::Url;

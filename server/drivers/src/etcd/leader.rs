@@ -13,9 +13,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use ::http::Method;
 use futures::{StreamExt as _, future::join_all, stream};
 use quorate_model::{Answer, MemberId, Membership, Observation, ResponseStatus, Role, Step};
-use reqwest::Method;
 use url::{Host, Url};
 
 use super::{

@@ -14,10 +14,9 @@ use std::{
     },
 };
 
-use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use url::{Host, Url};
 
-use super::{is_loopback, origin};
+use super::{connection::BoxError, is_loopback, origin};
 use crate::{ConnectionSettings, discovery::names::HostResolver};
 
 /// Metadata services, which give cloud credentials to any caller: AWS, Alibaba, Oracle, Azure,
@@ -192,36 +191,40 @@ fn host_and_port(url: &Url) -> Option<(String, u16)> {
     Some((url.host_str()?.to_owned(), url.port_or_known_default()?))
 }
 
-/// Resolves reported host names and removes addresses that are not allowed. The connection uses
+/// Resolves host names and removes addresses that are not allowed. The connection uses
 /// exactly the addresses this returns, so a second DNS lookup cannot change them.
-pub(super) struct CheckedResolver {
+#[derive(Clone, Default)]
+pub(super) struct Resolver {
+    /// Replaces the system's resolver.
     pub names: Option<HostResolver>,
-    pub policy: Arc<AddressPolicy>,
+    /// `None` for a configured address, which may lead anywhere.
+    pub policy: Option<Arc<AddressPolicy>>,
 }
 
-impl Resolve for CheckedResolver {
-    fn resolve(&self, name: Name) -> Resolving {
-        let names = self.names.clone();
-        let policy = Arc::clone(&self.policy);
-        Box::pin(async move {
-            let found: Vec<SocketAddr> = match names {
-                Some(names) => names.resolve(name).await?.collect(),
-                None => tokio::net::lookup_host((name.as_str(), 0)).await?.collect(),
-            };
-            let mut refused = None;
-            let mut allowed = Vec::new();
-            for address in found {
-                match policy.check(address.ip()) {
-                    Ok(()) => allowed.push(address),
-                    Err(why) => refused = Some(why),
-                }
+impl Resolver {
+    /// The addresses have the port 0.
+    pub async fn resolve(&self, name: &str) -> Result<Vec<SocketAddr>, BoxError> {
+        let found: Vec<SocketAddr> = match &self.names {
+            Some(names) => names.resolve(name).await?,
+            None => tokio::net::lookup_host((name, 0)).await?.collect(),
+        };
+        let mut refused = None;
+        let mut allowed = Vec::new();
+        for address in found {
+            match self.check(address.ip()) {
+                Ok(()) => allowed.push(address),
+                Err(why) => refused = Some(why),
             }
-            if let (Some(why), true) = (refused, allowed.is_empty()) {
-                return Err(why.into());
-            }
-            let allowed: Addrs = Box::new(allowed.into_iter());
-            Ok(allowed)
-        })
+        }
+        match refused {
+            Some(why) if allowed.is_empty() => Err(why.into()),
+            _ => Ok(allowed),
+        }
+    }
+
+    pub fn check(&self, address: IpAddr) -> Result<(), NotAllowed> {
+        let policy = self.policy.as_ref();
+        policy.map_or(Ok(()), |policy| policy.check(address))
     }
 }
 

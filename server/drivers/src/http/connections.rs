@@ -10,15 +10,21 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures::future::join_all;
-use quorate_limits::{LARGE_RESPONSES, MEMBER_REQUESTS, RESPONSE_BYTES, RESPONSE_HEADER_BYTES};
-use quorate_model::{PortState, Secret, Timestamp};
-use reqwest::{
-    ClientBuilder, Method, Request, Response, StatusCode,
+use futures::{TryStreamExt as _, future::join_all};
+use http::{
+    Method, StatusCode,
     header::{
         AUTHORIZATION, CONTENT_LENGTH, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, LOCATION,
     },
 };
+use http_body_util::{BodyExt as _, StreamBody};
+use hyper::{
+    body::{Body as _, Frame, Incoming},
+    upgrade::Upgraded,
+};
+use hyper_util::rt::TokioIo;
+use quorate_limits::{LARGE_RESPONSES, MEMBER_REQUESTS, RESPONSE_BYTES, RESPONSE_HEADER_BYTES};
+use quorate_model::{PortState, Secret, Timestamp};
 use rustls::{
     ClientConfig,
     pki_types::{CertificateDer, pem::PemObject},
@@ -30,14 +36,16 @@ use tokio::{
     sync::{Semaphore, SemaphorePermit},
     time::timeout,
 };
+use tokio_util::io::ReaderStream;
 use url::Url;
 
 use super::{
     CONNECT_TIMEOUT, address_of,
-    address_policy::{AddressPolicy, CheckedResolver, NotAllowed},
+    address_policy::{AddressPolicy, NotAllowed, Resolver},
+    connection::{Body, Connector, Failure, Peer, Request, Response, body_of},
     error::{RequestError, chain},
     handshake::{allowed_addresses, connect, read_certificate_at},
-    pool::{Budget, Pool, Turn},
+    pool::{Budget, Pool},
     rate_limits::RateLimits,
     servers::{KnownServers, ServerFacts, TlsSession, certificate_end},
     socket_url, tls,
@@ -46,6 +54,12 @@ use super::{
 use crate::{
     ConnectionSettings, common::wire_text::reported_members, discovery::names::HostResolver,
 };
+
+/// How long sent data may stay unacknowledged by TCP before the connection is closed.
+const UNACKNOWLEDGED: Duration = Duration::from_secs(30);
+/// The same for reads over HTTP/2. They share one connection, and would continue to use a dead one for a long time
+/// after their peer was cut off.
+const UNACKNOWLEDGED_SHARED: Duration = Duration::from_secs(2);
 
 /// What a request is for, as a label of the metric that counts them.
 #[derive(Clone, Copy, Debug)]
@@ -72,6 +86,7 @@ impl RequestKind {
 struct ClusterConnections {
     name: String,
     policy: Arc<AddressPolicy>,
+    names: Option<HostResolver>,
     requests: Semaphore,
     large_responses: Semaphore,
     servers: KnownServers,
@@ -84,9 +99,9 @@ struct ClusterConnections {
 #[derive(Clone)]
 pub(super) struct ConnectionFactory {
     cluster: Arc<ClusterConnections>,
-    tls: ClientConfig,
-    names: Option<HostResolver>,
+    tls: Arc<ClientConfig>,
     is_http2: bool,
+    change_timeout: Duration,
 }
 
 impl ConnectionFactory {
@@ -99,68 +114,84 @@ impl ConnectionFactory {
             cluster: Arc::new(ClusterConnections {
                 name: connection.name.clone(),
                 policy: Arc::new(AddressPolicy::new(connection)),
+                names: connection.lookups.resolver.and_then(HostResolver::by),
                 requests: Semaphore::new(MEMBER_REQUESTS.most_usize()),
                 large_responses: Semaphore::new(LARGE_RESPONSES.most_usize()),
                 servers: KnownServers::default(),
                 rate_limits: RateLimits::default(),
                 client_certificate_expires: client_certificate_end(connection),
             }),
-            tls: tls::client_config(connection, "http/1.1")?,
-            names: connection.lookups.resolver.and_then(HostResolver::by),
+            tls: Arc::new(tls::client_config(connection, "http/1.1")?),
             is_http2: false,
+            change_timeout: connection.change_timeout,
         })
     }
 
     pub fn for_http2(mut self) -> Self {
-        self.tls.alpn_protocols = vec![b"h2".to_vec()];
+        Arc::make_mut(&mut self.tls).alpn_protocols = vec![b"h2".to_vec()];
         self.is_http2 = true;
         self
     }
 
-    /// Connections for requests of one kind. Those for changes are never reused.
-    pub fn connections(
-        &self,
-        builder: impl Fn() -> ClientBuilder + Send + Sync + 'static,
-        kind: RequestKind,
-    ) -> Connections {
-        let are_reads = !matches!(kind, RequestKind::Change);
-        let pool = || Pool::new(&self.cluster.name, Budget::of_process(), self.is_http2);
-        let tls = self.tls.clone();
-        let builder = move || builder().tls_backend_preconfigured(tls.clone());
+    pub fn for_reads(&self) -> Connections {
+        let pool = Pool::new(&self.cluster.name, Budget::of_process(), self.is_http2);
+        let unacknowledged = if self.is_http2 {
+            UNACKNOWLEDGED_SHARED
+        } else {
+            UNACKNOWLEDGED
+        };
         Connections {
-            pool: are_reads.then(|| Arc::new(pool())),
-            settings: ClientSettings(Arc::new(builder)),
+            pool: Some(pool),
+            connector: self.connector(CONNECT_TIMEOUT, unacknowledged),
             cluster: Arc::clone(&self.cluster),
-            names: self.names.clone(),
-            are_limited: are_reads,
+            are_limited: true,
             is_429_a_rate_limit: true,
-            kind,
+            kind: RequestKind::Details,
+        }
+    }
+
+    /// These are never reused.
+    pub fn for_changes(&self) -> Connections {
+        // Shorter than the timeout of the whole call, so that a change that found no connection is known
+        // not to have been sent.
+        let within = CONNECT_TIMEOUT.min(self.change_timeout / 2);
+        Connections {
+            pool: None,
+            connector: self.connector(within, UNACKNOWLEDGED),
+            cluster: Arc::clone(&self.cluster),
+            are_limited: false,
+            is_429_a_rate_limit: true,
+            kind: RequestKind::Change,
+        }
+    }
+
+    fn connector(&self, within: Duration, unacknowledged: Duration) -> Connector {
+        Connector {
+            tls: Arc::clone(&self.tls),
+            is_http2: self.is_http2,
+            within,
+            unacknowledged,
         }
     }
 }
 
-/// Everything about a new connection, except how its host name is resolved.
-#[derive(Clone)]
-struct ClientSettings(Arc<dyn Fn() -> ClientBuilder + Send + Sync>);
-
-impl std::fmt::Debug for ClientSettings {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("ClientSettings")
-    }
-}
-
 /// Connections to one cluster for one purpose. Cheap to clone.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub(crate) struct Connections {
     /// `None` if each request gets a new connection.
     pool: Option<Arc<Pool>>,
-    settings: ClientSettings,
+    connector: Connector,
     cluster: Arc<ClusterConnections>,
-    names: Option<HostResolver>,
     /// Whether requests wait for a free slot, and pause after a rate limit. Changes never do.
     are_limited: bool,
     is_429_a_rate_limit: bool,
     kind: RequestKind,
+}
+
+impl std::fmt::Debug for Connections {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "Connections({})", self.cluster.name)
+    }
 }
 
 /// Permission for one request, and the time left for it.
@@ -211,89 +242,75 @@ impl Connections {
     }
 
     /// Sends a request and waits for the headers of the response. Records what that reveals about the
-    /// server. `describe` converts errors, with the timeout `wait`.
+    /// server. The caller limits the time to `wait`; `describe` converts errors.
     ///
     /// # Errors
     /// If no response arrives, or `request` is for an IP address that the cluster must not lead to.
     /// Host names are checked when they are resolved. A paused read is not sent, and fails with the
     /// status 429.
-    pub(crate) async fn send(
+    pub(super) async fn send(
         &self,
-        mut request: Request,
+        request: Request,
         wait: Duration,
-        describe: fn(&reqwest::Error, Duration) -> RequestError,
+        describe: fn(&Failure, Duration) -> RequestError,
     ) -> Result<Response, RequestError> {
-        let rate_limits = &self.cluster.rate_limits;
-        if self.are_limited && rate_limits.is_paused(request.url(), Instant::now()) {
+        let ClusterConnections {
+            name,
+            policy,
+            servers,
+            rate_limits,
+            ..
+        } = &*self.cluster;
+        let url = request.url.clone();
+        if self.are_limited && rate_limits.is_paused(&url, Instant::now()) {
             return Err(RequestError::Status {
                 status: 429,
                 text: "too many requests; Quorate waits before it sends the next".to_owned(),
             });
         }
-        let is_configured = self.cluster.policy.is_configured(request.url());
-        if !is_configured {
-            let allowed = self.cluster.policy.check_literal(request.url());
+        let mut resolver = self.resolver();
+        if policy.is_configured(&url) {
+            resolver.policy = None;
+        } else {
+            let allowed = policy.check_literal(&url);
             allowed.map_err(|NotAllowed(address)| RequestError::NotAllowed(address))?;
         }
-        let builder = || match &self.names {
-            _ if !is_configured => (self.settings.0)().dns_resolver(self.resolver()),
-            Some(names) => (self.settings.0)().dns_resolver(names.clone()),
-            None => (self.settings.0)(),
-        };
-        let describe = |error| describe(&error, wait);
-        let origin = address_of(request.url());
-        if self.are_limited
-            && self.cluster.servers.is_certificate_check_due(&origin)
-            && let Some(copy) = request.try_clone()
-        {
-            let turn = Turn::alone(builder()).map_err(describe)?;
-            let response = self.execute(turn, copy, &origin, TlsSession::New).await;
-            // Existing connections may still work, for example if the certificate has expired.
-            if !matches!(&response, Err(error) if error.is_connect()) {
-                return response.map_err(describe);
-            }
-        }
-        let began = Instant::now();
-        let turn = match &self.pool {
-            Some(pool) => pool.turn(&origin, wait / 2, builder).await,
-            None => Turn::alone(builder()),
-        };
-        let turn = turn.map_err(describe)?;
-        if let Some(left) = request.timeout_mut() {
-            *left = left.saturating_sub(began.elapsed());
-        }
-        let response = self.execute(turn, request, &origin, TlsSession::MayBeReused);
-        response.await.map_err(describe)
-    }
-
-    async fn execute(
-        &self,
-        turn: Turn,
-        request: Request,
-        origin: &str,
-        session: TlsSession,
-    ) -> Result<Response, reqwest::Error> {
-        let cluster = self.cluster.name.clone();
         let kind = self.kind.label();
-        metrics::counter!("quorate_backend_requests_total", "cluster" => cluster, "kind" => kind)
+        metrics::counter!("quorate_backend_requests_total", "cluster" => name.clone(), "kind" => kind)
             .increment(1);
-        let began = Instant::now();
-        let mut result = turn.client.execute(request).await;
-        let servers = &self.cluster.servers;
-        match &mut result {
-            Ok(response) => {
-                // The connection is in use until the body has been read.
-                response.extensions_mut().insert(Arc::new(turn));
-                self.cluster.policy.answered(response.remote_addr());
-                servers.answered(origin, response, began.elapsed(), session);
-                let is_limited = response.status() == StatusCode::TOO_MANY_REQUESTS;
-                if is_limited && self.are_limited && self.is_429_a_rate_limit {
-                    self.pause(response.url(), response.headers());
-                }
-            }
-            Err(error) => chain(error).for_each(|error| servers.failed(origin, error)),
+        let origin = address_of(&url);
+        let record =
+            |failure: &Failure| chain(failure).for_each(|why| servers.failed(&origin, why));
+        let mut new = None;
+        if self.are_limited && servers.is_certificate_check_due(&origin) {
+            // If it fails, existing connections may still work, for example after the certificate has expired.
+            let connected = self.connector.connect(&url, resolver.clone()).await;
+            new = connected.inspect_err(record).ok();
         }
-        result
+        let turn = match &self.pool {
+            Some(pool) if new.is_none() => pool.turn(&origin, wait / 2).await,
+            _ => None,
+        };
+        let began = Instant::now();
+        let (sent, session) = match new {
+            Some(new) => (self.connector.send_on(new, request).await, TlsSession::New),
+            None => {
+                let sent = self.connector.send(request, turn, resolver).await;
+                (sent, TlsSession::MayBeReused)
+            }
+        };
+        let response = sent
+            .inspect_err(record)
+            .map_err(|failure| describe(&failure, wait))?;
+        let peer = response.extensions().get::<Peer>();
+        policy.answered(peer.and_then(|peer| peer.address));
+        let (headers, certificate) = (response.headers(), certificate(&response));
+        servers.answered(&origin, headers, certificate, began.elapsed(), session);
+        let is_limited = response.status() == StatusCode::TOO_MANY_REQUESTS;
+        if is_limited && self.are_limited && self.is_429_a_rate_limit {
+            self.pause(&url, headers);
+        }
+        Ok(response)
     }
 
     /// What responses have revealed about the server at `url`.
@@ -353,10 +370,11 @@ impl Connections {
             .find(|state| states.contains(&Some(*state)))
     }
 
-    fn resolver(&self) -> CheckedResolver {
-        CheckedResolver {
-            names: self.names.clone(),
-            policy: Arc::clone(&self.cluster.policy),
+    /// For reported addresses.
+    fn resolver(&self) -> Resolver {
+        Resolver {
+            names: self.cluster.names.clone(),
+            policy: Some(Arc::clone(&self.cluster.policy)),
         }
     }
 
@@ -412,7 +430,7 @@ pub struct Call {
     method: Method,
     url: Url,
     headers: HeaderMap,
-    body: Option<reqwest::Body>,
+    body: Body,
     wait: Duration,
     limit: usize,
     broken: Option<RequestError>,
@@ -422,7 +440,7 @@ pub struct Call {
 #[derive(Clone, Debug)]
 pub struct Reply {
     pub status: u16,
-    pub headers: reqwest::header::HeaderMap,
+    pub headers: HeaderMap,
     pub body: Bytes,
     /// The peer's certificate (DER); `None` over plain HTTP.
     pub certificate: Option<Vec<u8>>,
@@ -431,7 +449,7 @@ pub struct Reply {
 /// A response whose body is still arriving.
 #[derive(Debug)]
 pub struct Stream {
-    response: reqwest::Response,
+    body: Incoming,
 }
 
 impl Call {
@@ -441,7 +459,7 @@ impl Call {
             method,
             url: url.clone(),
             headers: HeaderMap::new(),
-            body: None,
+            body: body_of(""),
             wait: Duration::from_secs(1),
             limit: RESPONSE_BYTES.most_usize(),
             broken: None,
@@ -497,14 +515,14 @@ impl Call {
         let kind = HeaderValue::from_static("application/octet-stream");
         self.headers.insert(CONTENT_TYPE, kind);
         self.headers.insert(CONTENT_LENGTH, bytes.into());
-        self.body = Some(file.into());
+        self.body = StreamBody::new(ReaderStream::new(file).map_ok(Frame::data)).boxed();
         self
     }
 
     fn with_body(mut self, kind: &'static str, body: String) -> Self {
         let kind = HeaderValue::from_static(kind);
         self.headers.insert(CONTENT_TYPE, kind);
-        self.body = Some(body.into());
+        self.body = body_of(body);
         self
     }
 
@@ -544,29 +562,25 @@ impl Call {
     ///
     /// # Errors
     /// If no complete response arrives within the limits for time and size.
-    pub async fn send(mut self) -> Result<Reply, RequestError> {
-        if let Some(why) = self.broken.take() {
-            return Err(why);
-        }
+    pub async fn send(self) -> Result<Reply, RequestError> {
         let wait = self.wait;
         let limit = self.limit;
         let connections = self.connections.clone();
-        let began = Instant::now();
-        let response = self.start(Some(wait)).await?;
-        // Take the slot only now, so that members that do not answer do not block others.
-        let _slot = connections
-            .acquire_slot(wait.saturating_sub(began.elapsed()))
-            .await?;
-        let status = response.status().as_u16();
-        let headers = response.headers().clone();
-        let certificate = certificate(&response);
-        let body = collect(&connections, response, limit, wait).await?;
-        Ok(Reply {
-            status,
-            headers,
-            body,
-            certificate,
-        })
+        let exchange = async {
+            let response = self.start().await?;
+            // Take the slot only now, so that members that do not answer do not block others.
+            let _slot = connections.acquire_slot(wait).await?;
+            let certificate = certificate(&response).map(<[u8]>::to_vec);
+            let (head, body) = response.into_parts();
+            Ok(Reply {
+                status: head.status.as_u16(),
+                headers: head.headers,
+                body: collect(&connections, body, limit, wait).await?,
+                certificate,
+            })
+        };
+        // A poll has many of these in its state, which is moved several times.
+        limited(wait, Box::pin(exchange)).await
     }
 
     /// The response as JSON.
@@ -584,20 +598,22 @@ impl Call {
     /// Those of [`Call::send`], and any status except 2xx.
     pub async fn stream(self) -> Result<Stream, RequestError> {
         let response = self.start_expecting(StatusCode::is_success).await?;
-        Ok(Stream { response })
+        Ok(Stream {
+            body: response.into_body(),
+        })
     }
 
     /// The raw connection, after the peer has agreed to switch to another protocol.
     ///
     /// # Errors
     /// Those of [`Call::send`], and any status except 101.
-    pub async fn upgrade(self) -> Result<reqwest::Upgraded, RequestError> {
+    pub async fn upgrade(self) -> Result<TokioIo<Upgraded>, RequestError> {
         let wait = self.wait;
         let switches = |status: &StatusCode| *status == StatusCode::SWITCHING_PROTOCOLS;
         let response = self.start_expecting(switches).await?;
         limited(wait, async {
-            let connection = response.upgrade().await;
-            connection.map_err(|error| RequestError::of(&error, wait))
+            let connection = hyper::upgrade::on(response).await.map(TokioIo::new);
+            connection.map_err(|error| RequestError::of(&error.into(), wait))
         })
         .await
     }
@@ -606,33 +622,39 @@ impl Call {
     async fn start_expecting(
         mut self,
         is_expected: fn(&StatusCode) -> bool,
-    ) -> Result<reqwest::Response, RequestError> {
+    ) -> Result<Response, RequestError> {
         let wait = self.wait;
         let limit = self.limit;
         // A stream would keep the polls from using its connection.
         self.connections = self.connections.separate();
         let connections = self.connections.clone();
-        let response = limited(wait, self.start(None)).await?;
+        let response = limited(wait, self.start()).await?;
         let status = response.status();
         if is_expected(&status) {
             return Ok(response);
         }
         let location = location(response.headers());
-        let body = limited(wait, collect(&connections, response, limit, wait)).await?;
+        let body = limited(
+            wait,
+            collect(&connections, response.into_body(), limit, wait),
+        )
+        .await?;
         Err(RequestError::of_status(status, location.as_deref(), &body)
             .unwrap_or(RequestError::NotHttp))
     }
 
     /// Sends the request and waits for the headers of the response.
-    async fn start(self, total: Option<Duration>) -> Result<reqwest::Response, RequestError> {
+    async fn start(self) -> Result<Response, RequestError> {
         if let Some(why) = self.broken {
             return Err(why);
         }
         tracing::trace!(url = %self.url, "sending request");
-        let mut request = reqwest::Request::new(self.method, self.url);
-        *request.headers_mut() = self.headers;
-        *request.timeout_mut() = total;
-        *request.body_mut() = self.body;
+        let request = Request {
+            method: self.method,
+            url: self.url,
+            headers: self.headers,
+            body: self.body,
+        };
         let sent = self.connections.send(request, self.wait, RequestError::of);
         let response = sent.await?;
         let headers = response.headers().iter();
@@ -708,12 +730,19 @@ impl Stream {
     /// # Errors
     /// If none arrives within `wait`, or the connection ends early.
     pub async fn chunk(&mut self, wait: Duration) -> Result<Option<Bytes>, RequestError> {
-        limited(wait, async {
-            let chunk = self.response.chunk().await;
-            chunk.map_err(|error| RequestError::of(&error, wait))
-        })
-        .await
+        limited(wait, next_chunk(&mut self.body, wait)).await
     }
+}
+
+/// The caller limits the time to `wait`.
+async fn next_chunk(body: &mut Incoming, wait: Duration) -> Result<Option<Bytes>, RequestError> {
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(|error| RequestError::of(&error.into(), wait))?;
+        if let Ok(chunk) = frame.into_data() {
+            return Ok(Some(chunk));
+        }
+    }
+    Ok(None)
 }
 
 /// The result of `work`, if it ends within `wait`.
@@ -725,15 +754,14 @@ async fn limited<T>(
     ended.map_err(|_| RequestError::TimedOut(wait))?
 }
 
-fn certificate(response: &reqwest::Response) -> Option<Vec<u8>> {
-    let shown = response.extensions().get::<reqwest::tls::TlsInfo>()?;
-    shown.peer_certificate().map(<[u8]>::to_vec)
+fn certificate(response: &Response) -> Option<&[u8]> {
+    response.extensions().get::<Peer>()?.certificate.as_deref()
 }
 
-/// Reads the body. The request's own timeout limits the time.
+/// Reads the body. The caller limits the time to `wait`.
 async fn collect(
     connections: &Connections,
-    mut response: reqwest::Response,
+    mut incoming: Incoming,
     limit: usize,
     wait: Duration,
 ) -> Result<Bytes, RequestError> {
@@ -741,37 +769,27 @@ async fn collect(
         RESPONSE_BYTES.count_reached();
         RequestError::TooLarge(limit)
     };
-    let reported = response.content_length().map(usize::try_from);
+    let reported = incoming.size_hint().exact().map(usize::try_from);
     if matches!(reported, Some(Err(_))) || matches!(reported, Some(Ok(length)) if length > limit) {
         return Err(too_large());
     }
     let usual = RESPONSE_BYTES.most_usize();
     let mut acquire_large_response = None;
     let mut body = Vec::new();
-    while let Some(chunk) = response
-        .chunk()
-        .await
-        .map_err(|error| RequestError::of(&error, wait))?
-    {
+    while let Some(chunk) = next_chunk(&mut incoming, wait).await? {
         let size = body.len() + chunk.len();
         if size > limit {
             return Err(too_large());
         }
         if size > usual && acquire_large_response.is_none() {
-            acquire_large_response = timeout(wait, connections.acquire_large_response())
-                .await
-                .ok()
-                .flatten();
-            if acquire_large_response.is_none() {
-                return Err(RequestError::TimedOut(wait));
-            }
+            acquire_large_response = connections.acquire_large_response().await;
         }
         body.extend_from_slice(&chunk);
     }
     Ok(body.into())
 }
 
-fn location(headers: &reqwest::header::HeaderMap) -> Option<String> {
+fn location(headers: &HeaderMap) -> Option<String> {
     headers
         .get(LOCATION)
         .and_then(|value| value.to_str().ok())

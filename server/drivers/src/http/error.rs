@@ -2,12 +2,15 @@
 
 use std::{error::Error, io, net::IpAddr, time::Duration};
 
+use http::StatusCode;
 use quorate_limits::MEMBERS;
 use quorate_model::{Answer, ResponseStatus};
-use reqwest::StatusCode;
 use rustls::pki_types::DnsName;
 
-use super::address_policy::NotAllowed;
+use super::{
+    address_policy::NotAllowed,
+    connection::{Failure, Stage},
+};
 use crate::common::wire_text::one_line;
 
 /// Why a call returned no usable response. Never contains a secret: only addresses, statuses, and
@@ -214,7 +217,7 @@ impl RequestError {
     }
 
     /// The error of a call that failed below HTTP.
-    pub(crate) fn of(error: &reqwest::Error, wait: Duration) -> Self {
+    pub(super) fn of(error: &Failure, wait: Duration) -> Self {
         let refused = chain(error).find_map(|error| error.downcast_ref::<NotAllowed>());
         if let Some(NotAllowed(address)) = refused {
             return Self::NotAllowed(*address);
@@ -222,20 +225,16 @@ impl RequestError {
         if let Some(found) = chain(error).find_map(from_source) {
             return found;
         }
-        if error.is_timeout() {
-            return if error.is_connect() {
-                Self::ConnectTimedOut(wait)
-            } else {
-                Self::TimedOut(wait)
-            };
+        let is_timeout = chain(error)
+            .filter_map(|error| error.downcast_ref::<io::Error>())
+            .any(|error| error.kind() == io::ErrorKind::TimedOut);
+        match error.stage {
+            Stage::Preparing => Self::Request("address, header or body is malformed".to_owned()),
+            Stage::Connecting if is_timeout => Self::ConnectTimedOut(wait),
+            Stage::Connecting => Self::Unreachable(innermost(error)),
+            Stage::Exchanging if is_timeout => Self::TimedOut(wait),
+            Stage::Exchanging => Self::Broken,
         }
-        if error.is_builder() {
-            return Self::Request("address, header or body is malformed".to_owned());
-        }
-        if error.is_connect() {
-            return Self::Unreachable(innermost(error));
-        }
-        Self::Broken
     }
 
     /// The error for an HTTP status; `None` for success.
@@ -302,10 +301,8 @@ fn redirect_target(location: Option<&str>) -> String {
     }
 }
 
-pub(super) fn chain<'a>(
-    error: &'a reqwest::Error,
-) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
-    let mut next: Option<&'a (dyn Error + 'static)> = Some(error);
+pub(super) fn chain(error: &Failure) -> impl Iterator<Item = &(dyn Error + 'static)> {
+    let mut next: Option<&(dyn Error + 'static)> = Some(&*error.cause);
     std::iter::from_fn(move || {
         let present = next?;
         // `io::Error` does not include the error it wraps in `source()`.
@@ -374,7 +371,7 @@ fn other_host_name(presented: &[String]) -> String {
     }
 }
 
-fn innermost(error: &reqwest::Error) -> String {
+fn innermost(error: &Failure) -> String {
     let text = chain(error)
         .last()
         .map(ToString::to_string)

@@ -1,4 +1,4 @@
-//! gRPC calls, limited in time and size. tonic frames the messages and reqwest sends them, so that
+//! gRPC calls, limited in time and size. tonic only frames the messages, so that
 //! certificates, allowed addresses and error messages are the same as for HTTP. Does not depend on any
 //! backend: messages are bytes here.
 
@@ -27,7 +27,11 @@ use tonic::{
 };
 use url::Url;
 
-use super::{Connections, RequestError};
+use super::{
+    Connections, RequestError,
+    connection::{self, Failure, Response, Stage, body_of},
+    error::chain,
+};
 use crate::common::wire_text::one_line;
 
 /// How much is read of a response that is not gRPC.
@@ -95,7 +99,7 @@ impl GrpcCall<'_> {
     fn prepare(
         self,
         connections: &Connections,
-    ) -> Result<(Grpc<ReqwestTransport>, Request<Vec<u8>>), RequestError> {
+    ) -> Result<(Grpc<Transport>, Request<Vec<u8>>), RequestError> {
         let uri = Uri::try_from(self.origin.as_str())
             .map_err(|_| RequestError::Request("no address for gRPC".to_owned()))?;
         let mut request = Request::new(self.message);
@@ -110,7 +114,7 @@ impl GrpcCall<'_> {
             value.set_sensitive(true);
             request.metadata_mut().insert(name, value);
         }
-        let transport = ReqwestTransport {
+        let transport = Transport {
             client: connections.clone(),
             wait: self.wait,
         };
@@ -139,17 +143,14 @@ fn interpret<T>(
     most_bytes: usize,
 ) -> Result<T, GrpcFailure> {
     let result = result.ok_or(GrpcFailure::Http(RequestError::TimedOut(wait)))?;
-    result.map_err(|status| from_status(&status, wait, most_bytes))
+    result.map_err(|status| from_status(&status, most_bytes))
 }
 
-fn from_status(status: &Status, wait: Duration, most_bytes: usize) -> GrpcFailure {
+fn from_status(status: &Status, most_bytes: usize) -> GrpcFailure {
     let mut next = status.source();
     while let Some(present) = next {
         if let Some(wire) = present.downcast_ref::<RequestError>() {
             return GrpcFailure::Http(wire.clone());
-        }
-        if let Some(error) = present.downcast_ref::<reqwest::Error>() {
-            return GrpcFailure::Http(transport_error(error, wait));
         }
         next = present.source();
     }
@@ -175,9 +176,8 @@ fn excerpt(text: &str) -> String {
 
 /// The error below gRPC. If a peer does not speak HTTP/2, the framing layer notices it. Only the
 /// text identifies its errors, and the TLS errors that pass through it.
-fn transport_error(error: &reqwest::Error, wait: Duration) -> RequestError {
-    let mut next: Option<&(dyn Error + 'static)> = Some(error);
-    while let Some(present) = next {
+fn transport_error(error: &Failure, wait: Duration) -> RequestError {
+    for present in chain(error) {
         let text = present.to_string();
         if text.starts_with("connection error detected") {
             return RequestError::NotGrpc;
@@ -193,7 +193,7 @@ fn transport_error(error: &reqwest::Error, wait: Duration) -> RequestError {
                 "Handshake",
                 "DecryptError",
             ];
-            error.is_connect() || words.iter().any(|word| alert.contains(word))
+            error.stage == Stage::Connecting || words.iter().any(|word| alert.contains(word))
         };
         if let Some(alert) = text
             .strip_prefix("received fatal alert: ")
@@ -206,21 +206,20 @@ fn transport_error(error: &reqwest::Error, wait: Duration) -> RequestError {
                 "the connection was closed without a response".to_owned(),
             );
         }
-        next = present.source();
     }
     RequestError::of(error, wait)
 }
 
-/// Transport for tonic: sends one HTTP/2 request with reqwest.
+/// Transport for tonic: sends one HTTP/2 request.
 #[derive(Clone)]
-struct ReqwestTransport {
+struct Transport {
     client: Connections,
     wait: Duration,
 }
 
 type TransportResult = Result<http::Response<tonic::body::Body>, RequestError>;
 
-impl Service<http::Request<tonic::body::Body>> for ReqwestTransport {
+impl Service<http::Request<tonic::body::Body>> for Transport {
     type Response = http::Response<tonic::body::Body>;
     type Error = RequestError;
     type Future = Pin<Box<dyn Future<Output = TransportResult> + Send>>;
@@ -235,19 +234,23 @@ impl Service<http::Request<tonic::body::Body>> for ReqwestTransport {
             let malformed = || RequestError::Request("the request cannot be sent".to_owned());
             let (head, body) = request.into_parts();
             let body = body.collect().await.map_err(|_| malformed())?.to_bytes();
-            let request = http::Request::from_parts(head, body);
-            let request = reqwest::Request::try_from(request).map_err(|_| malformed())?;
+            let request = connection::Request {
+                method: head.method,
+                url: head.uri.to_string().parse().map_err(|_| malformed())?,
+                headers: head.headers,
+                body: body_of(body),
+            };
             let response = client.send(request, wait, transport_error).await?;
-            require_grpc(response.into()).await
+            require_grpc(response, wait).await
         })
     }
 }
 
 /// The response if it is gRPC, else an error that describes it.
-async fn require_grpc(response: http::Response<reqwest::Body>) -> TransportResult {
+async fn require_grpc(response: Response, wait: Duration) -> TransportResult {
     let kind = response.headers().get(CONTENT_TYPE);
     if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
-        return Ok(without_details(response));
+        return Ok(without_details(response, wait));
     }
     let status = response.status();
     let location = response.headers().get(http::header::LOCATION);
@@ -263,12 +266,11 @@ async fn require_grpc(response: http::Response<reqwest::Body>) -> TransportResul
 }
 
 /// Removes the details of an error. Quorate does not read them, and tonic panics if they are not Base64.
-fn without_details(
-    mut response: http::Response<reqwest::Body>,
-) -> http::Response<tonic::body::Body> {
+fn without_details(mut response: Response, wait: Duration) -> http::Response<tonic::body::Body> {
     const DETAILS: &str = "grpc-status-details-bin";
     response.headers_mut().remove(DETAILS);
     response.map(|body| {
+        let body = body.map_err(move |error| transport_error(&error.into(), wait));
         tonic::body::Body::new(body.map_frame(|mut frame| {
             if let Some(trailers) = frame.trailers_mut() {
                 trailers.remove(DETAILS);

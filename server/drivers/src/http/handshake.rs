@@ -8,7 +8,6 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
-use reqwest::dns::Resolve;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -18,31 +17,27 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use url::Url;
 
-use super::{address_policy::CheckedResolver, tls::PROVIDER};
+use super::{address_policy::Resolver, tls::PROVIDER};
 
 /// A TCP connection to the host and port of `url`; `None` if it fails or the address is not allowed.
-pub(super) async fn connect(resolver: CheckedResolver, url: &Url) -> Option<TcpStream> {
+pub(super) async fn connect(resolver: Resolver, url: &Url) -> Option<TcpStream> {
     TcpStream::connect(allowed_addresses(resolver, url).await?.as_slice())
         .await
         .ok()
 }
 
-pub(super) async fn allowed_addresses(
-    resolver: CheckedResolver,
-    url: &Url,
-) -> Option<Vec<SocketAddr>> {
+pub(super) async fn allowed_addresses(resolver: Resolver, url: &Url) -> Option<Vec<SocketAddr>> {
     let host = url.host_str()?.trim_matches(['[', ']']);
     let port = url.port_or_known_default()?;
     let addresses: Vec<SocketAddr> = match host.parse::<IpAddr>() {
         Ok(address) => {
-            resolver.policy.check(address).ok()?;
+            resolver.check(address).ok()?;
             vec![SocketAddr::new(address, port)]
         }
         Err(_) => {
-            let name = host.parse().ok()?;
-            let resolving = resolver.resolve(name);
-            let found = resolving.await.ok()?;
+            let found = resolver.resolve(host).await.ok()?;
             found
+                .iter()
                 .map(|address| SocketAddr::new(address.ip(), port))
                 .collect()
         }
@@ -53,7 +48,7 @@ pub(super) async fn allowed_addresses(
 /// The certificate at `url`; `None` if the port shows none or the address is not allowed.
 /// `protocol` is offered by ALPN.
 pub(super) async fn read_certificate_at(
-    resolver: CheckedResolver,
+    resolver: Resolver,
     url: &Url,
     protocol: &str,
 ) -> Option<Vec<u8>> {

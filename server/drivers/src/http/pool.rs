@@ -2,21 +2,17 @@
 //!
 //! While few are open, each concurrent request to a member gets its own. In a large fleet they take turns on one.
 //! A connection beyond the budget closes after its poll, which costs a handshake for each poll and nothing else.
-//!
-//! reqwest can neither count nor close single connections. So each one here is a client that keeps at most one.
 
 use std::{
-    sync::{Arc, LazyLock},
+    sync::{Arc, LazyLock, Weak},
     time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
 use quorate_limits::{IDLE_CONNECTIONS, OpenFiles, Slot, Slots};
-use reqwest::{Client, ClientBuilder};
-use tokio::{
-    sync::{OwnedSemaphorePermit, Semaphore},
-    time::timeout,
-};
+use tokio::time::{sleep, timeout};
+
+use super::connection::{Connection, Turn};
 
 /// How long a connection may be idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -65,142 +61,107 @@ impl Budget {
 }
 
 /// The connections to the members of one cluster.
-#[derive(Debug)]
 pub(super) struct Pool {
     cluster: String,
     budget: Budget,
-    /// How many requests a connection carries at once.
-    streams: usize,
+    /// Then one connection carries all requests to a member.
+    is_http2: bool,
     /// Oldest first.
-    open: Mutex<Vec<Connection>>,
+    kept: Mutex<Vec<Kept>>,
 }
 
-#[derive(Debug)]
-struct Connection {
+/// `None` while the connection is closed.
+type SharedConnection = tokio::sync::Mutex<Option<Connection>>;
+
+struct Kept {
     origin: String,
-    client: Client,
-    turns: Arc<Semaphore>,
+    connection: Arc<SharedConnection>,
     used: Instant,
+    idle_timeout: Duration,
     /// `None` beyond the budget.
-    slot: Option<Slot>,
-}
-
-/// The right to use a connection, until it is dropped.
-#[derive(Debug)]
-pub(super) struct Turn {
-    pub client: Client,
-    _permit: Option<OwnedSemaphorePermit>,
-}
-
-impl Turn {
-    /// On a new connection, which closes after the response.
-    pub fn alone(builder: ClientBuilder) -> reqwest::Result<Self> {
-        Ok(Self {
-            client: builder.pool_max_idle_per_host(0).build()?,
-            _permit: None,
-        })
-    }
-}
-
-impl Connection {
-    const fn idle_timeout(slot: Option<&Slot>) -> Duration {
-        if slot.is_some() {
-            IDLE_TIMEOUT
-        } else {
-            BRIEF_IDLE_TIMEOUT
-        }
-    }
-
-    fn try_turn(&mut self) -> Option<Turn> {
-        let permit = Arc::clone(&self.turns).try_acquire_owned().ok()?;
-        self.used = Instant::now();
-        Some(Turn {
-            client: self.client.clone(),
-            _permit: Some(permit),
-        })
-    }
+    _slot: Option<Slot>,
 }
 
 impl Pool {
-    pub fn new(cluster: &str, budget: &Budget, is_http2: bool) -> Self {
-        Self {
+    pub fn new(cluster: &str, budget: &Budget, is_http2: bool) -> Arc<Self> {
+        Arc::new(Self {
             cluster: cluster.to_owned(),
             budget: budget.clone(),
-            streams: if is_http2 { Semaphore::MAX_PERMITS } else { 1 },
-            open: Mutex::default(),
-        }
+            is_http2,
+            kept: Mutex::default(),
+        })
     }
 
-    /// A turn on a connection to `origin`. Waits at most `wait` for another request, so that one that hangs does
-    /// not hide the member's other responses. `builder` has the settings of a new connection.
-    ///
-    /// # Errors
-    /// If the system does not allow these settings.
-    pub async fn turn(
-        &self,
-        origin: &str,
-        wait: Duration,
-        builder: impl FnOnce() -> ClientBuilder,
-    ) -> reqwest::Result<Turn> {
+    /// A turn on a connection to `origin`; `None` if the request needs a connection of its own. Waits at most `wait`
+    /// for another request, so that one that hangs does not hide the member's other responses.
+    pub async fn turn(self: &Arc<Self>, origin: &str, wait: Duration) -> Option<Turn> {
         self.close_idle();
-        let is_tight = self.budget.is_tight();
-        if is_tight
-            && let Some((client, turns)) = self.first_to(origin)
-            && let Ok(permit) = timeout(wait, turns.acquire_owned()).await
-        {
-            return Ok(Turn {
-                client,
-                _permit: permit.ok(),
-            });
-        }
-        let mut open = self.open.lock();
-        let mut count = 0;
-        for connection in open.iter_mut().filter(|known| known.origin == origin) {
-            if let Some(turn) = connection.try_turn() {
-                return Ok(turn);
+        let has_only_one = self.is_http2 || self.budget.is_tight();
+        let first = {
+            let mut kept = self.kept.lock();
+            let count = kept.iter().filter(|kept| kept.origin == origin).count();
+            if count == 0 || !has_only_one {
+                let mut to_member = kept.iter_mut().filter(|kept| kept.origin == origin);
+                let free = to_member.find_map(Kept::try_turn);
+                if free.is_some() || count >= PER_MEMBER {
+                    return free;
+                }
+                kept.push(self.keep_another(origin));
+                return kept.last_mut()?.try_turn();
             }
-            count += 1;
-        }
-        if count >= if is_tight { 1 } else { PER_MEMBER } {
-            return Turn::alone(builder());
-        }
+            let first = kept.iter_mut().find(|kept| kept.origin == origin)?;
+            first.used = Instant::now();
+            Arc::clone(&first.connection)
+        };
+        timeout(wait, first.lock_owned()).await.ok()
+    }
+
+    fn keep_another(self: &Arc<Self>, origin: &str) -> Kept {
         let slot = self
             .budget
             .take_below(self.budget.most, Some(&self.cluster));
-        let builder = builder()
-            .pool_max_idle_per_host(1)
-            .pool_idle_timeout(Connection::idle_timeout(slot.as_ref()));
-        let turns = Arc::new(Semaphore::new(self.streams));
-        let turn = Turn {
-            client: builder.build()?,
-            _permit: Arc::clone(&turns).try_acquire_owned().ok(),
+        let idle_timeout = if slot.is_some() {
+            IDLE_TIMEOUT
+        } else {
+            BRIEF_IDLE_TIMEOUT
         };
-        open.push(Connection {
+        let connection = Arc::default();
+        let (pool, watched) = (Arc::downgrade(self), Arc::downgrade(&connection));
+        tokio::spawn(close_when_idle(pool, watched, idle_timeout));
+        Kept {
             origin: origin.to_owned(),
-            client: turn.client.clone(),
-            turns,
+            connection,
             used: Instant::now(),
-            slot,
-        });
-        Ok(turn)
+            idle_timeout,
+            _slot: slot,
+        }
     }
 
     /// Requests in progress still get their responses.
     pub fn close(&self, origin: &str) {
-        self.open.lock().retain(|known| known.origin != origin);
+        self.kept.lock().retain(|kept| kept.origin != origin);
     }
 
     fn close_idle(&self) {
-        self.open.lock().retain(|connection| {
-            connection.used.elapsed() < Connection::idle_timeout(connection.slot.as_ref())
-        });
+        let mut kept = self.kept.lock();
+        kept.retain(|kept| kept.used.elapsed() < kept.idle_timeout);
     }
+}
 
-    fn first_to(&self, origin: &str) -> Option<(Client, Arc<Semaphore>)> {
-        let mut open = self.open.lock();
-        let first = open.iter_mut().find(|known| known.origin == origin)?;
-        first.used = Instant::now();
-        Some((first.client.clone(), Arc::clone(&first.turns)))
+impl Kept {
+    fn try_turn(&mut self) -> Option<Turn> {
+        let turn = Arc::clone(&self.connection).try_lock_owned().ok()?;
+        self.used = Instant::now();
+        Some(turn)
+    }
+}
+
+async fn close_when_idle(pool: Weak<Pool>, connection: Weak<SharedConnection>, every: Duration) {
+    while connection.strong_count() > 0 {
+        sleep(every).await;
+        if let Some(pool) = pool.upgrade() {
+            pool.close_idle();
+        }
     }
 }
 
@@ -218,11 +179,16 @@ mod tests {
     };
 
     use super::*;
-    use crate::http::{base_builder, tests::connection, tls};
+    use crate::http::{
+        address_policy::Resolver,
+        connection::{Connector, Request, body_of},
+        tests::connection,
+        tls,
+    };
 
     const WAIT: Duration = Duration::from_secs(20);
 
-    /// Responds to each request except `/hang`, and counts its connections.
+    /// Responds to each request except `/hang`, closes the connection after `/last`, and counts its connections.
     struct Member {
         origin: String,
         accepted: Arc<AtomicUsize>,
@@ -248,7 +214,11 @@ mod tests {
                             if !request.starts_with(b"GET /hang") {
                                 let _gone = stream.write_all(b"HTTP/1.1 204 OK\r\n\r\n").await;
                             }
+                            if request.starts_with(b"GET /last") {
+                                break;
+                            }
                         }
+                        drop(stream);
                         closed.fetch_add(1, Ordering::SeqCst);
                     });
                 }
@@ -264,16 +234,26 @@ mod tests {
             self.accepted() - self.closed.load(Ordering::SeqCst)
         }
 
-        async fn get(&self, pool: &Pool, path: &str, wait: Duration) {
-            let tls = tls::client_config(&connection(), "http/1.1").unwrap();
-            let builder = || base_builder().tls_backend_preconfigured(tls);
-            let turn = pool.turn(&self.origin, wait, builder).await.unwrap();
-            let request = turn.client.get(format!("{}{path}", self.origin));
-            request.send().await.unwrap();
+        async fn get(&self, pool: &Arc<Pool>, path: &str, wait: Duration) {
+            let connector = Connector {
+                tls: Arc::new(tls::client_config(&connection(), "http/1.1").unwrap()),
+                is_http2: false,
+                within: WAIT,
+                unacknowledged: WAIT,
+            };
+            let request = Request {
+                method: http::Method::GET,
+                url: format!("{}{path}", self.origin).parse().unwrap(),
+                headers: http::HeaderMap::new(),
+                body: body_of(""),
+            };
+            let turn = pool.turn(&self.origin, wait).await;
+            let sent = connector.send(request, turn, Resolver::default());
+            sent.await.unwrap();
         }
 
         /// Three requests at once.
-        async fn poll(&self, pool: &Pool) {
+        async fn poll(&self, pool: &Arc<Pool>) {
             join_all(["/a", "/b", "/c"].map(|path| self.get(pool, path, WAIT))).await;
         }
     }
@@ -310,6 +290,20 @@ mod tests {
         }
         drop((pools, streams));
         assert_eq!(budget.slots.in_use(), 0);
+    }
+
+    #[tokio::test]
+    async fn connection_that_the_member_has_closed_is_replaced() {
+        let member = Member::start().await;
+        let pool = Pool::new("keys", &Budget::new(1), false);
+        member.get(&pool, "/last", WAIT).await;
+        wait::for_some("the member closes it", WAIT.as_secs(), async || {
+            (member.open() == 0).then_some(())
+        })
+        .await;
+        sleep(Duration::from_millis(20)).await;
+        member.poll(&pool).await;
+        assert_eq!((member.accepted(), member.open()), (2, 1));
     }
 
     #[tokio::test]

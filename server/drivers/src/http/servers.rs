@@ -8,8 +8,8 @@ use std::{
     time::{Duration, Instant},
 };
 
+use http::header::{AGE, DATE, HeaderMap};
 use quorate_model::{Thresholds, Timestamp};
-use reqwest::header::{AGE, DATE, HeaderMap};
 use rustls::CertificateError;
 use time::{OffsetDateTime, format_description::well_known::Rfc2822};
 use x509_parser::{certificate::X509Certificate, prelude::FromDer};
@@ -82,13 +82,12 @@ impl KnownServers {
     pub fn answered(
         &self,
         origin: &str,
-        response: &reqwest::Response,
+        headers: &HeaderMap,
+        certificate: Option<&[u8]>,
         elapsed: Duration,
         session: TlsSession,
     ) {
-        let shown = response.extensions().get::<reqwest::tls::TlsInfo>();
-        let certificate = shown.and_then(reqwest::tls::TlsInfo::peer_certificate);
-        let offset = clock_offset(response.headers(), quorate_clock::now(), elapsed);
+        let offset = clock_offset(headers, quorate_clock::now(), elapsed);
         self.update(origin, |server| {
             if session == TlsSession::New || server.certificate_expires.is_none() {
                 server.certificate_expires = certificate.and_then(certificate_end);
@@ -209,7 +208,7 @@ fn clock_offset(headers: &HeaderMap, now: Timestamp, elapsed: Duration) -> Optio
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use reqwest::header::HeaderValue;
+    use http::header::HeaderValue;
 
     use super::*;
 

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
+use http::Method;
 use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotTarget};
 use quorate_model::{Action, Answer, MemberId, Step};
-use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;
 

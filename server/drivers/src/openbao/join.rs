@@ -6,9 +6,9 @@
 
 use std::collections::BTreeSet;
 
+use ::http::Method;
 use quorate_driver_api::{Applied, Exchange};
 use quorate_model::MemberId;
-use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;
 

@@ -4,8 +4,8 @@
 
 use std::time::{Duration, Instant};
 
+use http::header::{HeaderName, HeaderValue};
 use quorate_model::{Answer, MemberId, Membership, ResponseStatus, Revision};
-use reqwest::header::{HeaderName, HeaderValue};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use url::Url;

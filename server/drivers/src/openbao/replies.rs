@@ -1,7 +1,7 @@
 //! The conventions of the HTTP API: its URLs, and the meaning of a reply's status, headers and body. No I/O.
 
+use http::header::HeaderName;
 use quorate_model::MemberId;
-use reqwest::header::HeaderName;
 use serde::de::DeserializeOwned;
 use url::Url;
 
@@ -70,8 +70,8 @@ pub(super) fn node_id(reply: &Reply) -> Option<MemberId> {
 
 /// The status of `sys/health` is a code for load balancers, so the body counts even with an error.
 pub(super) fn health_of(reply: &Reply) -> Result<Health, RequestError> {
-    if let Some(problem @ (RequestError::Redirected(_) | RequestError::Denied { .. })) =
-        reply.problem()
+    if matches!(reply.status, 300..=399 | 401 | 403)
+        && let Some(problem) = reply.problem()
     {
         return Err(problem);
     }

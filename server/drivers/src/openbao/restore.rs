@@ -10,9 +10,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+use http::{Method, header::HeaderName};
 use quorate_driver_api::{Applied, Exchange, Receipt};
 use quorate_model::{Secret, Step};
-use reqwest::{Method, header::HeaderName};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use url::Url;

@@ -4,9 +4,9 @@
 
 use std::time::Instant;
 
+use http::Method;
 use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotReceipt};
 use quorate_model::{Action, MemberId, Role, Step};
-use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;
 

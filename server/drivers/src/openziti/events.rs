@@ -13,11 +13,11 @@ use std::{
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures::{SinkExt, StreamExt};
-use quorate_limits::{EVENT_BYTES, MEMBERS};
-use rand::Rng;
-use reqwest::header::{
+use http::header::{
     CONNECTION, HeaderName, HeaderValue, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION, UPGRADE,
 };
+use quorate_limits::{EVENT_BYTES, MEMBERS};
+use rand::Rng;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::time::timeout;

@@ -6,9 +6,9 @@
 use std::time::{Duration, Instant};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
+use http::header::{ACCEPT, HeaderName, HeaderValue};
 use quorate_model::Secret;
 use rand::Rng;
-use reqwest::header::{ACCEPT, HeaderName, HeaderValue};
 use serde::Deserialize;
 use serde_json::json;
 use sha2::{Digest, Sha256};
