@@ -217,13 +217,9 @@ impl Membership {
             .collect();
         lines.sort();
         let digest = Sha256::digest(lines.concat().as_bytes());
-        Revision(
-            digest
-                .iter()
-                .take(8)
-                .map(|byte| format!("{byte:02x}"))
-                .collect(),
-        )
+        let start = digest.iter().take(8);
+        let number = start.fold(0, |number, byte| number << 8 | u64::from(*byte));
+        Revision(format!("{number:016x}"))
     }
 
     #[must_use]

@@ -4,7 +4,7 @@
 //! values that its calls lead to, so that a person can read it. Values are data: they appear only in quoted
 //! assignments at the top. A function replaces one of the same name in an earlier file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use crate::{PLACEHOLDER, Reported, quoted};
 
@@ -163,8 +163,10 @@ impl Builder {
         let code = format!("{}\n\n{calls}", functions.join("\n"));
         let mut values = String::new();
         let mut guards = String::new();
+        let names = self.values.iter().map(|(name, _)| *name).collect();
+        let mentioned = mentioned(&code, &names);
         for (name, word) in &self.values {
-            if !mentions(&code, name) {
+            if !mentioned.contains(name) {
                 continue;
             }
             values += &format!("{name}={word}\n");
@@ -196,18 +198,16 @@ impl Builder {
 
     fn functions_for(&self, mut callers: Vec<&str>) -> Vec<&'static str> {
         let paragraphs = self.files.iter().flat_map(|file| file.split("\n\n"));
-        let mut unused: Vec<&str> = paragraphs.map(str::trim).collect();
-        let latest: BTreeMap<_, _> = unused
-            .iter()
-            .map(|text| (function_name(text), *text))
-            .collect();
-        unused.retain(|text| latest.get(&function_name(text)) == Some(text));
+        let functions = paragraphs.map(str::trim);
+        let functions = functions.filter_map(|text| Some((function_name(text)?, text)));
+        let mut unused: Vec<(&str, &str)> = functions.collect();
+        let latest: BTreeMap<_, _> = unused.iter().copied().collect();
+        unused.retain(|(name, text)| latest.get(name) == Some(text));
+        let names = latest.into_keys().collect();
         let mut used = Vec::new();
         while let Some(caller) = callers.pop() {
-            let is_called = |paragraph: &mut &str| {
-                function_name(paragraph).is_some_and(|name| mentions(caller, name))
-            };
-            for function in unused.extract_if(.., is_called) {
+            let called = mentioned(caller, &names);
+            for (_, function) in unused.extract_if(.., |(name, _)| called.contains(name)) {
                 used.push(function);
                 callers.push(function);
             }
@@ -226,7 +226,10 @@ fn function_name(paragraph: &str) -> Option<&str> {
     Some(head.split_once("()")?.0)
 }
 
-fn mentions(code: &str, name: &str) -> bool {
-    let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    code.contains(name) && code.split(|c| !is_word(c)).any(|word| word == name)
+/// Those of `names` that are a word of `code`.
+fn mentioned<'a>(code: &'a str, names: &HashSet<&str>) -> Vec<&'a str> {
+    let words = code.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    words
+        .filter(|word| !word.is_empty() && names.contains(word))
+        .collect()
 }
