@@ -31,7 +31,7 @@ pub const METRICS: &[(&str, MetricType, &str)] = &[
     ("quorate_cluster_restore_test_level", Gauge, "What the last passed test proved: 0 there is none, 1 loads, 2 decrypts."),
     ("quorate_cluster_restore_test_passed_timestamp_seconds", Gauge, "When the last test passed; NaN if there is none."),
     ("quorate_polls_total", Counter, "Polls."),
-    ("quorate_poll_seconds", Summary, "Duration of a poll."),
+    ("quorate_poll_seconds", Gauge, "Duration of the last poll."),
     ("quorate_backend_requests_total", Counter, "Requests to members by kind: pulse, details or change."),
     ("quorate_changes_started_total", Counter, "Started changes."),
     ("quorate_changes_ended_total", Counter, "Ended changes by state."),

@@ -192,8 +192,8 @@ async fn poll(
         .poll(depth, &context, POLL_TIMEOUT, POLL_GRACE)
         .await;
     metrics::counter!("quorate_polls_total", "cluster" => name.clone()).increment(1);
-    metrics::histogram!("quorate_poll_seconds", "cluster" => name)
-        .record(began.elapsed().as_secs_f64());
+    // A summary would need up to 140 kB for each cluster.
+    metrics::gauge!("quorate_poll_seconds", "cluster" => name).set(began.elapsed().as_secs_f64());
     if let Some(mut observation) = observed {
         let now = service.core.now();
         adjust_clock(&mut observation, began_at, now);
