@@ -32,9 +32,9 @@ impl Caller {
 pub(super) fn cluster_names(control: &Control, operator: &Operator) -> Vec<String> {
     control
         .monitor
-        .fleet(operator)
-        .into_iter()
-        .map(|cluster| cluster.name.0)
+        .rows(operator)
+        .iter()
+        .map(|cluster| cluster.name.to_string())
         .collect()
 }
 

@@ -21,15 +21,29 @@ impl Monitor {
     /// The clusters that `operator` may see, most at risk first.
     #[must_use]
     pub fn fleet(&self, operator: &Operator) -> Vec<ClusterSummary> {
+        self.fleet_after(operator, None).collect()
+    }
+
+    /// Those of [`Self::fleet`] that follow the cluster named `after`. A row is copied only when it is taken.
+    pub fn fleet_after(
+        &self,
+        operator: &Operator,
+        after: Option<&str>,
+    ) -> impl Iterator<Item = ClusterSummary> + use<> {
         let now = self.core.now();
-        let row = |monitor: Arc<ClusterMonitor>| {
-            let mut row = Arc::unwrap_or_clone(monitor.row(now));
-            row.age_ms = row.age_ms.and(monitor.age(now));
-            row
-        };
-        let mut fleet: Vec<_> = self.visible_clusters(operator).map(row).collect();
-        fleet.sort_by_cached_key(risk_order);
-        fleet
+        let clusters = self.visible_clusters(operator);
+        let mut fleet: Vec<_> = clusters
+            .map(|monitor| (monitor.row(now), monitor))
+            .collect();
+        fleet.sort_by_cached_key(|(row, _)| risk_order(row));
+        let mut fleet = fleet.into_iter();
+        if let Some(after) = after {
+            fleet.find(|(row, _)| row.name.as_str() == after);
+        }
+        fleet.map(move |(row, monitor)| ClusterSummary {
+            age_ms: row.age_ms.and(monitor.age(now)),
+            ..Arc::unwrap_or_clone(row)
+        })
     }
 
     /// The clusters that `operator` may see, by name. All readers share their rows: a list of
