@@ -165,7 +165,7 @@ impl Control {
         if lock.is_none() {
             version.require_current()?;
         } else if version.is_outdated() {
-            Box::pin(upgrade::begin(&settings.data_dir, &version, lease.as_ref())).await?;
+            Box::pin(upgrade::begin(&settings.data_dir, lease.as_ref())).await?;
         }
         let database = Database::open(&settings.data_dir, lease).await?;
         if lock.is_some() {
@@ -173,6 +173,7 @@ impl Control {
             unreadable::set_aside(&database, &settings.data_dir).await?;
         }
         let core = open_core(settings.data_dir, &database, lock).await?;
+        upgrade::end(&core.data_dir)?;
         let sessions = Sessions {
             core: Arc::clone(&core),
             table: SessionTable(database.clone()),

@@ -8,24 +8,20 @@ use std::{
     path::Path,
 };
 
-use quorate_database::{Lease, Postgres};
+use quorate_database::{Lease, Postgres, replace_file};
 
 use super::{WorkFolder, create_archive};
 use crate::{
     ControlError, Result,
-    base::{
-        data_version::{DataVersion, UPGRADE_BACKUP},
-        database::postgres_of,
-        schema::SCHEMA,
-    },
+    base::{data_version::UPGRADE_BACKUP, database::postgres_of, schema::SCHEMA},
 };
 
+/// Exists from the backup until any version has opened both of SQLite's files. Meanwhile, only one of them may be
+/// converted, and the earlier version could not restore a new backup.
+const UNFINISHED_FILE: &str = "upgrade-unfinished";
+
 /// Converts PostgreSQL. With SQLite, saves a backup: each file is then converted when it is opened.
-pub(crate) async fn begin(
-    directory: &Path,
-    version: &DataVersion,
-    lease: Option<&Lease>,
-) -> Result<()> {
+pub(crate) async fn begin(directory: &Path, lease: Option<&Lease>) -> Result<()> {
     if let Some(postgres) = postgres_of(directory)? {
         tracing::warn!(
             "converting the data of an earlier version. To go back, you need your own backup of the database"
@@ -34,16 +30,26 @@ pub(crate) async fn begin(
         return converted.map_err(ControlError::store("converting the data"));
     }
     let backup = directory.join(UPGRADE_BACKUP);
-    // The earlier version could not restore a backup of half-converted data.
-    if !(version.is_half_converted() && backup.exists()) {
+    let unfinished = directory.join(UNFINISHED_FILE);
+    if !(unfinished.exists() && backup.exists()) {
         save_backup(directory, &backup)
             .await
             .map_err(without_backup)?;
+        replace_file(&unfinished, io::empty()).map_err(ControlError::file(&unfinished))?;
     }
     tracing::warn!(
         "converting the data of an earlier version. To go back, install that version, stop Quorate, and run `quorate restore {}`",
         backup.display()
     );
+    Ok(())
+}
+
+/// Call this once the store and the audit log are open: the data may now change, so the next upgrade needs a new backup.
+pub(crate) fn end(directory: &Path) -> Result<()> {
+    let unfinished = directory.join(UNFINISHED_FILE);
+    if unfinished.exists() {
+        fs::remove_file(&unfinished).map_err(ControlError::file(&unfinished))?;
+    }
     Ok(())
 }
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use quorate_audit_log::{AUDIT_FILE, SCHEMA as AUDIT_SCHEMA};
-use quorate_database::{Connection, PROGRAM_VERSION, Postgres, Schema, SchemaState, sqlite};
+use quorate_database::{Connection, Postgres, Schema, SchemaState, sqlite};
 
 use super::{
     database::{CONNECTING, STORE_FILE, postgres_of},
@@ -59,13 +59,6 @@ impl DataVersion {
     #[must_use]
     pub const fn is_outdated(&self) -> bool {
         self.store.is_outdated() || self.audit_log.is_outdated()
-    }
-
-    /// Whether this program has converted the store, and ended before it had converted the audit log.
-    pub(crate) fn is_half_converted(&self) -> bool {
-        !self.store.is_outdated()
-            && self.store.migrated_by.as_deref() == Some(PROGRAM_VERSION)
-            && self.audit_log.is_outdated()
     }
 
     /// Commands never convert: a server of the earlier version may still be using the data.

@@ -144,10 +144,26 @@ async fn half_converted_data_does_not_replace_the_backup() {
     expect(&site, &failing, "serve", 1, &["absent"]).await;
     expect(&site, QUORATE, "serve", 1, &["a newer version"]).await;
     let backup = fs::read(site.data().join(BACKUP)).unwrap();
+    // The version that repairs the migration has another number.
+    let rename = "UPDATE applied_migrations SET program = 'failing'";
+    Part::Store.execute(&site.data(), rename).await;
 
     let later = later_version(&site, STORE_MIGRATION, AUDIT_MIGRATION);
     assert_accepts(&start(&site, &later).await, &token).await;
     assert!(fs::read(site.data().join(BACKUP)).unwrap() == backup);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn second_try_backs_up_what_the_earlier_version_has_saved_since() {
+    let (site, token) = site_with_data().await;
+    let failing = later_version(&site, "DELETE FROM absent;", AUDIT_MIGRATION);
+    expect(&site, &failing, "serve", 1, &["absent"]).await;
+    let backup = fs::read(site.data().join(BACKUP)).unwrap();
+    assert_accepts(&site.start("").await, &token).await;
+
+    let later = later_version(&site, STORE_MIGRATION, AUDIT_MIGRATION);
+    assert_accepts(&start(&site, &later).await, &token).await;
+    assert!(fs::read(site.data().join(BACKUP)).unwrap() != backup);
 }
 
 #[tokio::test(flavor = "multi_thread")]
