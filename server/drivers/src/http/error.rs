@@ -13,6 +13,9 @@ use super::{
 };
 use crate::common::wire_text::one_line;
 
+/// What rustls writes before the name of a peer's alert.
+pub(super) const ALERT: &str = "received fatal alert: ";
+
 /// Why a call returned no usable response. Never contains a secret: only addresses, statuses, and
 /// the shortened text of the other side.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -223,7 +226,14 @@ impl RequestError {
             return Self::NotAllowed(*address);
         }
         if let Some(found) = chain(error).find_map(from_source) {
-            return found;
+            // An open connection can fail in the same ways as a new one, after the request has arrived.
+            let is_refusal = matches!(&found, Self::Handshake(why) if is_refusal_of_client(why));
+            let may_have_arrived = error.stage == Stage::Exchanging && !is_refusal;
+            return if may_have_arrived && !found.was_sent() {
+                Self::Broken
+            } else {
+                found
+            };
         }
         let is_timeout = chain(error)
             .filter_map(|error| error.downcast_ref::<io::Error>())
@@ -335,6 +345,20 @@ fn from_source(error: &(dyn Error + 'static)) -> Option<RequestError> {
         .then_some(RequestError::NotHttp)
 }
 
+/// In TLS 1.3 a client certificate is refused only after the client has finished its handshake, but before the
+/// server reads a request. Other alerts may come after the request has arrived.
+pub(super) fn is_refusal_of_client(error: &str) -> bool {
+    let words = [
+        "Certificate",
+        "UnknownCA",
+        "AccessDenied",
+        "Handshake",
+        "DecryptError",
+    ];
+    let alert = error.strip_prefix(ALERT);
+    alert.is_some_and(|alert| words.iter().any(|word| alert.contains(word)))
+}
+
 fn from_tls_error(error: &rustls::Error) -> RequestError {
     use rustls::{CertificateError as Certificate, Error as Tls};
     match error {
@@ -382,6 +406,27 @@ fn innermost(error: &Failure) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn failure_of_an_open_connection_may_come_after_the_request() {
+        use rustls::{AlertDescription as Alert, Error as Tls, InvalidMessage};
+        let was_sent = |stage, cause: io::Error| {
+            let cause = cause.into();
+            RequestError::of(&Failure { cause, stage }, Duration::ZERO).was_sent()
+        };
+        for (stage, expected) in [(Stage::Connecting, false), (Stage::Exchanging, true)] {
+            for cause in [
+                io::Error::from(io::ErrorKind::ConnectionRefused),
+                io::Error::other(Tls::DecryptError),
+                io::Error::other(Tls::AlertReceived(Alert::InternalError)),
+                io::Error::other(Tls::InvalidMessage(InvalidMessage::InvalidContentType)),
+            ] {
+                assert_eq!(was_sent(stage, cause), expected);
+            }
+            let refusal = io::Error::other(Tls::AlertReceived(Alert::CertificateRequired));
+            assert!(!was_sent(stage, refusal));
+        }
+    }
 
     #[test]
     fn shortens_and_cleans_error_text() {

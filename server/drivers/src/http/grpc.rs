@@ -30,7 +30,7 @@ use url::Url;
 use super::{
     Connections, RequestError,
     connection::{self, Failure, Response, Stage, body_of},
-    error::chain,
+    error::{ALERT, chain, is_refusal_of_client},
 };
 use crate::common::wire_text::one_line;
 
@@ -182,22 +182,8 @@ fn transport_error(error: &Failure, wait: Duration) -> RequestError {
         if text.starts_with("connection error detected") {
             return RequestError::NotGrpc;
         }
-        // In TLS 1.3 a client certificate is refused only after the handshake, when HTTP/2 has
-        // begun.
-        // Other alerts may come after the request has arrived.
-        let is_refusal = |alert: &&str| {
-            let words = [
-                "Certificate",
-                "UnknownCA",
-                "AccessDenied",
-                "Handshake",
-                "DecryptError",
-            ];
-            error.stage == Stage::Connecting || words.iter().any(|word| alert.contains(word))
-        };
-        if let Some(alert) = text
-            .strip_prefix("received fatal alert: ")
-            .filter(is_refusal)
+        if let Some(alert) = text.strip_prefix(ALERT)
+            && (error.stage == Stage::Connecting || is_refusal_of_client(&text))
         {
             return RequestError::Handshake(format!("the server reports {alert}"));
         }
