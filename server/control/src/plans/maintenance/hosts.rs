@@ -78,7 +78,8 @@ impl RestartTests {
 }
 
 impl Maintenances {
-    /// All hosts of the clusters that `operator` may see, after new polls and tests.
+    /// All hosts of the clusters that `operator` may see, after new polls and tests. A list beyond
+    /// [`POLLED_LIST`] shows the regular polls, and a test that is not repeated in time counts for `TEST_HOLDS`.
     pub async fn hosts(&self, operator: &Operator) -> Vec<HostSummary> {
         self.monitor.refresh(operator, None).await;
         let mut monitors = Vec::from_iter(self.monitor.visible_clusters(operator));
