@@ -62,6 +62,23 @@ addEventListener("submit", (event) => {
   refuse();
 }, true);
 
+// The start of the program resets the fields that it controls. In the order of their last edit, for radio buttons.
+const entered = new Map();
+addEventListener("input", ({ target }) => {
+  if (state !== "loading") return;
+  entered.delete(target);
+  entered.set(target, { value: target.value, checked: target.checked });
+}, true);
+
+function enterAgain() {
+  for (const [field, { value, checked }] of entered) {
+    if (field.value === value && field.checked === checked) continue;
+    Object.assign(field, { value, checked });
+    for (const type of ["input", "change"]) field.dispatchEvent(new Event(type, { bubbles: true }));
+  }
+  entered.clear();
+}
+
 function replay() {
   if (!pending) return;
   const { button, name } = pending;
@@ -91,6 +108,7 @@ try {
   await parsed;
   if (!(await new Promise((done) => program.hydrate(page.base, done)))) throw new Error("a part is missing");
   state = "running";
+  enterAgain();
   // The page finishes its start in the next frame: an open member panel would then cover the dialog.
   setTimeout(() => requestAnimationFrame(replay));
 } catch (error) {

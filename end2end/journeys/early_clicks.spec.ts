@@ -96,6 +96,22 @@ test("an early click changes nothing later", { tag: "@full" }, async ({ ownConso
   await expect(status(page)).toBeEmpty();
 });
 
+test("what is entered early is kept", { tag: "@full" }, async ({ ownConsole, signedIn }) => {
+  const served = await ownConsole(simulatedClusters(1));
+  const page = await signedIn(served);
+  const release = await openEarly(page, `${served.address}/access?section=tokens`);
+  await page.getByText("New token", { exact: true }).click();
+  await page.locator("#new-token-name").fill("typed-early");
+  await page.locator("#new-token-auditor").check();
+  await page.locator("#new-token-clusters").fill("only-this");
+
+  release();
+  await expect(liveStatus(page)).toBeVisible();
+  await expect(page.locator("#new-token-name")).toHaveValue("typed-early");
+  await page.getByRole("button", { name: "Create token" }).click();
+  await expect(page.getByRole("row", { name: /typed-early/ })).toContainText(/auditor.*only-this/i);
+});
+
 test("a program that fails to load ends the wait", { tag: "@full" }, async ({ demo, signedIn, browserErrors }) => {
   browserErrors.expect(/ERR_FAILED/);
   const page = await signedIn(demo);
