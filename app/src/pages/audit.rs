@@ -33,7 +33,8 @@ pub fn AuditPage() -> impl IntoView {
     let parameters = use_query_map();
     let query = memo(move || parameters.with(|map| AuditQuery::read(|name| map.get(name))));
     let log = Resource::new(move || query.get(), |query| api::audit::rows(query, false));
-    let sentence = memo(move || match log.get() {
+    // Not a memo, which would read `log` outside the `Transition`.
+    let sentence = Signal::derive(move || match log.get() {
         Some(Ok(log)) => words::sentence(&log.log_status, log.now),
         _ => Default::default(),
     });
