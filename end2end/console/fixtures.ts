@@ -11,10 +11,17 @@ import { ConsoleServer } from "./server.ts";
 
 /** The errors in the browser's console. A journey that causes an error must expect it first. */
 export class BrowserErrors {
+  private static readonly byContext = new WeakMap<BrowserContext, BrowserErrors>();
   private readonly recorded: string[] = [];
   private readonly expected: RegExp[] = [];
 
+  /** For page objects that handle an error themselves. */
+  static of(page: Page): BrowserErrors | undefined {
+    return BrowserErrors.byContext.get(page.context());
+  }
+
   listen(context: BrowserContext) {
+    BrowserErrors.byContext.set(context, this);
     context.on("console", (message) => {
       if (message.type() === "error") {
         this.recorded.push(`${message.type()}: ${message.text()} (${message.location().url})`);

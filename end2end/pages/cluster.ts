@@ -1,6 +1,7 @@
 // Page object for a cluster's page: its table, buttons and dialog.
 
 import { expect, type Locator, type Page } from "@playwright/test";
+import { BrowserErrors } from "../console/fixtures.ts";
 import { liveStatus } from "./frame.ts";
 
 export type Verb = "Add learner" | "Promote" | "Demote" | "Remove" | "Transfer leadership" | "Make leader" | "Take snapshot" | "Defragment" | "Compact"
@@ -96,6 +97,8 @@ export class ClusterPage {
         await expect(confirm).not.toHaveAttribute("aria-disabled", "true", { timeout: 20_000 });
         await confirm.click();
         await expect(done.or(again).or(failed)).toBeVisible({ timeout: 45_000 });
+        // Chromium logs the refusal that the dialog now shows as an error.
+        if (await again.isVisible()) BrowserErrors.of(this.page)?.expect(/status of 409 .*\/api\/ui\/submit\)/);
       }
       if (await failed.isVisible()) throw new Error(await this.dialog.getByRole("status").first().innerText());
       if (await done.isVisible()) return;
