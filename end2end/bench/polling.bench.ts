@@ -147,6 +147,8 @@ class Fleet {
       reconnect();
     }
     await this.untilAllAreHealthy("end of the outage");
+    const others = [...this.receiver.reported().keys()].filter((name) => !silent.has(name));
+    this.figure("end of the outage: other clusters with a false alarm", others.length);
   }
 
   reportPeaks() {
