@@ -241,7 +241,12 @@ impl Shared {
         });
     }
 
-    /// Whether a connection of this age reads the log's current file.
+    /// All connections but the writer's are opened again before their next use.
+    pub(super) fn reopen_others(&self) {
+        self.state(|state| state.reopened = Some(Instant::now()));
+    }
+
+    /// Whether a connection of this age reads the log's current files.
     pub(super) fn is_current(&self, age: Duration) -> bool {
         self.state(|state| state.reopened.is_none_or(|at| age < at.elapsed()))
     }

@@ -82,14 +82,14 @@ pub(crate) async fn finish(directory: &Path) -> sqlx::Result<()> {
 /// Runs until the writer ends.
 pub(super) async fn run(file: PathBuf, mut grown: watch::Receiver<u64>, shared: Arc<Shared>) {
     let mut connection: Option<Connection> = None;
-    let mut opened = shared.file();
+    let mut opened = Instant::now();
     while has_work(&mut grown, &shared).await {
         tokio::time::sleep(EVERY).await;
-        if opened != shared.file() {
-            (connection, opened) = (None, shared.file());
+        if !shared.is_current(opened.elapsed()) {
+            (connection, opened) = (None, Instant::now());
         }
         // If the file was replaced, the writer reports it.
-        if file_identity(&file) != opened {
+        if file_identity(&file) != shared.file() {
             continue;
         }
         match round(connection.take(), &file, &shared).await {

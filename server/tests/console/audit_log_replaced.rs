@@ -195,20 +195,24 @@ async fn with_history(copy: Option<&Path>) -> (Running, String, PathBuf, u64) {
     (console, token, older, signed)
 }
 
+async fn wait_until_in_own_file(console: &Running, signed: u64) {
+    wait::until(
+        "what was written ahead is in the log's own file",
+        wait::DEFAULT,
+        async || {
+            let bytes = std::fs::read(log(console)).unwrap();
+            String::from_utf8_lossy(&bytes).contains(&format!("\n{signed}\n"))
+        },
+    )
+    .await;
+}
+
 async fn check_attack(attack: Attack) {
     let elsewhere = tempfile::tempdir().unwrap();
     let file = elsewhere.path().join("checkpoints");
     for copy in [None, Some(file.as_path())] {
         let (console, token, older, lost) = with_history(copy).await;
-        wait::until(
-            "what was written ahead is in the log's own file",
-            wait::DEFAULT,
-            async || {
-                let bytes = std::fs::read(log(&console)).unwrap();
-                String::from_utf8_lossy(&bytes).contains(&format!("\n{lost}\n"))
-            },
-        )
-        .await;
+        wait_until_in_own_file(&console, lost).await;
         attack(&log(&console), &older);
         let copied = copy.map(|file| std::fs::read_to_string(file).unwrap());
         let proof = copy.zip(copied.as_deref());
@@ -263,6 +267,24 @@ async fn blocks_changes_when_log_is_overwritten_without_wal() {
         std::fs::remove_file(with_suffix(log, "-shm")).unwrap();
     })
     .await;
+}
+
+/// After its error the writer has no connection, so it does not miss the WAL. The readers still have it open.
+#[tokio::test(flavor = "multi_thread")]
+async fn log_stays_readable_when_wal_is_removed_after_an_error() {
+    let (console, token, older, lost) = with_history(None).await;
+    wait_until_in_own_file(&console, lost).await;
+    let file = log(&console);
+    // A shorter file would be set aside at once.
+    let mut padded = std::fs::read(older).unwrap();
+    padded.resize(std::fs::read(&file).unwrap().len(), 0);
+    std::fs::write(&file, padded).unwrap();
+    let machine = console.control.access.command_line_operator();
+    assert!(console.control.audit_log.sign(&machine).await.is_err());
+    std::fs::remove_file(with_suffix(&file, "-wal")).unwrap();
+    std::fs::remove_file(with_suffix(&file, "-shm")).unwrap();
+    assert_changes_blocked(&console, &token, None).await;
+    acknowledge(&console, &token).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

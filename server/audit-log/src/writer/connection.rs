@@ -123,7 +123,12 @@ impl Writer {
 
     /// Remembers the current WAL after a commit to it.
     pub(super) fn remember_wal(&mut self) {
-        self.log_files.file = file_identity(&sibling(&self.file, "-wal"));
+        let wal = file_identity(&sibling(&self.file, "-wal"));
+        if self.log_files.file != wal {
+            // While the writer had no connection, somebody may have deleted the WAL that the others have open.
+            self.shared.reopen_others();
+        }
+        self.log_files.file = wal;
     }
 
     /// Continues in the current file, or in a new one if that is not a log. Keeps the files of the
