@@ -24,7 +24,7 @@ mod full {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn rejected_viewer_requests_cannot_fill_disk() {
-        let console = Running::start().await;
+        let mut console = Running::start().await;
         let token = console.token(AccessRole::Viewer).await;
         let data = console.data.path().join("data");
         let before = size(&data);
@@ -49,6 +49,8 @@ mod full {
         let refused = refused.bearer_auth(&other).json(&change_body).send().await;
         assert_eq!(refused.unwrap().status(), 403);
         let control = console.control.clone();
+        // Stopping would delete the log that is read below.
+        let _data = std::mem::replace(&mut console.data, tempfile::tempdir().unwrap());
         console.stop().await;
         let filter = Filter {
             kinds: vec![EntryKind::Refusal],
