@@ -37,8 +37,7 @@ pub struct Schema {
 /// How far a database is from the schema of this program.
 #[derive(Default)]
 pub struct SchemaState {
-    /// The version of Quorate that applied the last migration; `None` if there are no tables yet.
-    pub migrated_by: Option<String>,
+    pub has_tables: bool,
     /// How many migrations it lacks.
     pub missing: usize,
 }
@@ -47,7 +46,7 @@ impl SchemaState {
     /// Whether it has the tables of an earlier version.
     #[must_use]
     pub const fn is_outdated(&self) -> bool {
-        self.migrated_by.is_some() && self.missing > 0
+        self.has_tables && self.missing > 0
     }
 }
 
@@ -186,7 +185,7 @@ impl Schema {
     /// # Errors
     /// [`IncompatibleData`], or an error of the database.
     pub async fn state(&self, connection: &mut Connection) -> sqlx::Result<SchemaState> {
-        let mut applied = self.applied_migrations(connection).await?;
+        let applied = self.applied_migrations(connection).await?;
         let known = self.known_migrations();
         let newest_known = u64::try_from(known.len()).unwrap_or(u64::MAX);
         if let Some((found, _, program)) = applied.last()
@@ -207,7 +206,7 @@ impl Schema {
         }
         Ok(SchemaState {
             missing: known.len().saturating_sub(applied.len()),
-            migrated_by: applied.pop().map(|(_, _, program)| program),
+            has_tables: !applied.is_empty(),
         })
     }
 

@@ -171,7 +171,7 @@ async fn fleet_page_receives_only_rows_that_change() {
     let console = console_with(named.collect()).await;
     let everyone = console.control.access.command_line_operator();
     wait::until("all clusters are healthy", wait::DEFAULT, async || {
-        let fleet = console.control.monitor.fleet(&everyone);
+        let fleet: Vec<_> = console.control.monitor.fleet(&everyone, None).collect();
         fleet.iter().all(|row| row.verdict == Verdict::Ok)
     })
     .await;
@@ -238,7 +238,7 @@ async fn viewer_receives_only_clusters_of_their_role() {
         "the other cluster has an issue",
         wait::DEFAULT,
         async || {
-            let fleet = console.control.monitor.fleet(&actor);
+            let fleet: Vec<_> = console.control.monitor.fleet(&actor, None).collect();
             let found = fleet.iter().find(|row| row.name.as_str() == "green");
             found.is_some_and(|row| row.verdict == Verdict::AtRisk)
         },

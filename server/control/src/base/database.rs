@@ -222,7 +222,7 @@ pub(crate) async fn read_only_connection(directory: &Path) -> Result<Option<Conn
     if let Some(postgres) = postgres_of(directory)? {
         let connect = async {
             let mut connection = postgres.connect().await?;
-            let has_tables = SCHEMA.state(&mut connection).await?.migrated_by.is_some();
+            let has_tables = SCHEMA.state(&mut connection).await?.has_tables;
             Ok(has_tables.then_some(connection))
         };
         return connect.await.map_err(ControlError::store(CONNECTING));

@@ -9,7 +9,6 @@ const READ_ONLY: &[&str] = &[
     "lock_lost",
     "read_only",
     "monitor.fleet",
-    "monitor.fleet_after",
     "monitor.rows",
     "monitor.search",
     "monitor.add_viewer",

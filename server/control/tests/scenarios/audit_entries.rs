@@ -210,7 +210,7 @@ async fn reading(fixture: &Fixture) {
     let control = &fixture.control;
     let ada = &fixture.ada;
     control.ready().await.unwrap();
-    assert_eq!(control.monitor.fleet(ada).len(), 1);
+    assert_eq!(control.monitor.fleet(ada, None).count(), 1);
     control.monitor.view(ada, CLUSTER).await.unwrap();
     control.monitor.view_now(ada, CLUSTER).unwrap();
     control.monitor.refresh(ada, None).await;

@@ -235,7 +235,7 @@ async fn checks_permission_first_per_cluster_and_tag() {
                 .await
                 .is_err()
         );
-        assert!(fixture.control.monitor.fleet(&stranger).is_empty());
+        assert_eq!(fixture.control.monitor.fleet(&stranger, None).count(), 0);
         let found = fixture.control.monitor.search(&stranger, 10, |_, _| 1);
         assert!(found.is_empty());
     }

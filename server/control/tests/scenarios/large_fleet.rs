@@ -53,7 +53,7 @@ async fn only_a_short_list_polls_its_clusters() {
     let is_polled_for = async |operator: &Operator| {
         let began = std::time::Instant::now();
         monitor.refresh(operator, None).await;
-        let mut rows = monitor.fleet(operator);
+        let mut rows: Vec<_> = monitor.fleet(operator, None).collect();
         rows.retain(|row| row.name.as_str() != CLUSTER);
         let waited = began.elapsed().as_millis() + 1;
         rows.iter()

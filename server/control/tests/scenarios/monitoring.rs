@@ -154,7 +154,7 @@ async fn sorts_leaderless_cluster_before_intolerant_one() {
     let control = Control::start(both).await.unwrap();
     let ada = person("ada", AccessRole::Admin);
     let fleet = wait::for_some("both are seen", WAIT_LIMIT, async || {
-        let fleet = control.monitor.fleet(&ada);
+        let fleet: Vec<_> = control.monitor.fleet(&ada, None).collect();
         let has_status = |name: &str, status: LeaderStatus| {
             fleet
                 .iter()
@@ -259,7 +259,7 @@ async fn inaccessible_cluster_is_reported_as_not_found() {
         fixture
             .control
             .monitor
-            .fleet(&person("vera", AccessRole::Viewer))
+            .rows(&person("vera", AccessRole::Viewer))
             .len(),
         1
     );

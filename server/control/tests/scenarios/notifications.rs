@@ -236,7 +236,7 @@ async fn readiness_follows_deliveries_and_failures() {
     receiver.is_down.store(true, Ordering::SeqCst);
     notify(&fixture, &receiver).await;
     let (checks, ada) = (&fixture.control.readiness, &fixture.ada);
-    let name = fixture.control.monitor.fleet(ada)[0].name.to_string();
+    let name = fixture.control.monitor.rows(ada)[0].name.to_string();
     let before = wait::for_some("a score", WAIT_LIMIT, async || {
         checks.score(ada, &name).filter(|score| score.ready > 0)
     })

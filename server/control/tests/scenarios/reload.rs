@@ -79,7 +79,7 @@ async fn removed_cluster_returns_with_its_activity() {
     let before = monitor.events(&fixture.ada, Some(CLUSTER), 20).await;
     let before = before.unwrap();
     test.reload(|reload| reload.clusters.clear()).await.unwrap();
-    assert_eq!(monitor.fleet(&fixture.ada), []);
+    assert_eq!(monitor.fleet(&fixture.ada, None).count(), 0);
 
     test.reload(|_| {}).await.unwrap();
     assert_eq!(fixture.settled().await.quorum.voters, 4);
@@ -152,7 +152,7 @@ async fn tags_and_approvals_apply_at_once() {
     };
     test.reload(edit).await.unwrap();
     assert!(monitor.view_now(&viewer, CLUSTER).is_err());
-    assert_eq!(monitor.fleet(&fixture.ada)[0].tags, ["prod"]);
+    assert_eq!(monitor.rows(&fixture.ada)[0].tags, ["prod"]);
     let change = fixture.ask(&fixture.ada, &promote("n4")).await.unwrap();
     assert_eq!(change.state, ChangeState::AwaitingApproval);
 }

@@ -113,7 +113,6 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
         "returns only clusters that the caller may view",
         &[
             "monitor.fleet",
-            "monitor.fleet_after",
             "monitor.rows",
             "monitor.search",
             "monitor.add_viewer",

@@ -13,7 +13,7 @@ use super::call::{RestCall, RestResult, all, json, page};
 pub(super) async fn list(call: RestCall<ListClusters>) -> RestResult<ListClusters> {
     let monitor = &call.console.control.monitor;
     monitor.refresh(&call.operator, None).await;
-    let mut clusters = monitor.fleet_after(&call.operator, call.query.after.as_deref());
+    let mut clusters = monitor.fleet(&call.operator, call.query.after.as_deref());
     let items: Vec<ClusterItem> = clusters
         .by_ref()
         .take(usize::try_from(call.query.limit.get()).unwrap_or(usize::MAX))

@@ -18,14 +18,9 @@ use super::{ClusterMonitor, MAX_POLL_AGE_MS, POLL_TIMEOUT};
 use crate::{Monitor, Operator, Result, monitor::split_group};
 
 impl Monitor {
-    /// The clusters that `operator` may see, most at risk first.
-    #[must_use]
-    pub fn fleet(&self, operator: &Operator) -> Vec<ClusterSummary> {
-        self.fleet_after(operator, None).collect()
-    }
-
-    /// Those of [`Self::fleet`] that follow the cluster named `after`. A row is copied only when it is taken.
-    pub fn fleet_after(
+    /// The clusters that `operator` may see, most at risk first; with `after`, those that follow the cluster of
+    /// that name. A row is copied only when it is taken.
+    pub fn fleet(
         &self,
         operator: &Operator,
         after: Option<&str>,
