@@ -7,7 +7,7 @@ use quorate_database::{Connection, Document as _};
 use quorate_model::{Timestamp, audit::AuditAction};
 
 use crate::{
-    LogError,
+    AUDIT_FILE, LogError,
     error::Trouble,
     keys::KeyFile,
     latch::LatchFile,
@@ -114,7 +114,7 @@ pub async fn follow_as_standby(
     Ok(())
 }
 
-/// Checks that `audit.key` in `directory` can sign the log in PostgreSQL. Only reads.
+/// Checks that `audit.key` in `directory` can sign the log. Only reads.
 ///
 /// # Errors
 /// `Invalid` if it cannot, `Read`.
@@ -164,6 +164,8 @@ async fn require_signing_key(
         Err(trouble) => {
             let source = if is_restored {
                 "the backup of the same time as the database"
+            } else if directory.join(AUDIT_FILE).exists() {
+                "a backup"
             } else {
                 "the other instance"
             };

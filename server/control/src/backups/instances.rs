@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use quorate_audit_log::follow_as_standby;
-use quorate_database::{Candidate, Lease, LeaseState, Postgres, private_directory};
+use quorate_audit_log::{AUDIT_FILE, follow_as_standby};
+use quorate_database::{Candidate, Lease, LeaseState, Postgres, private_directory, sqlite};
 
 use crate::{
     Control, ControlError, Result,
@@ -160,16 +160,19 @@ pub fn check_database_choice(directory: &Path, configured: Option<&Postgres>) ->
     }
 }
 
-/// Checks that the instance in `directory` has the key of the audit log in this database.
+/// Checks that the instance in `directory` has the key of the audit log in `postgres`, or else in SQLite.
 ///
 /// # Errors
 /// `Invalid` if it has not, `Store`.
-pub async fn check_signing_key(directory: &Path, postgres: &Postgres) -> Result<()> {
-    let mut connection = postgres
-        .connect()
-        .await
-        .map_err(ControlError::store(CONNECTING))?;
-    Ok(quorate_audit_log::check_signing_key(directory, &mut connection).await?)
+pub async fn check_signing_key(directory: &Path, postgres: Option<&Postgres>) -> Result<()> {
+    let connection = match postgres {
+        Some(postgres) => postgres.connect().await,
+        None => sqlite::connect(&sqlite::without_traces(&directory.join(AUDIT_FILE))).await,
+    };
+    let mut connection = connection.map_err(ControlError::store(CONNECTING))?;
+    let checked = quorate_audit_log::check_signing_key(directory, &mut connection).await;
+    let _closed_anyway = connection.close().await;
+    Ok(checked?)
 }
 
 /// Makes the configured database that of the installation in `directory`.

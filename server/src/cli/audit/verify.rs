@@ -1,6 +1,7 @@
 //! `quorate audit verify` for a data directory. `quorate_ctl` verifies exported files.
 
 use quorate_audit_verify::verify::TrustedInputs;
+use quorate_control::{ControlError, DataVersion};
 use quorate_ctl::{
     Exit,
     audit_verify::{VerifyAuditArgs, print_report},
@@ -17,6 +18,10 @@ pub fn run(arguments: VerifyAuditArgs) -> Exit {
 }
 
 async fn check_directory(arguments: &VerifyAuditArgs) -> anyhow::Result<Exit> {
+    // Entries of a newer version could look forged. An auditor may lack the store, so other errors do not count.
+    if let Err(error @ ControlError::IncompatibleData(_)) = DataVersion::of(&arguments.what).await {
+        return Err(error.into());
+    }
     let (keys, copies) = privileges::as_caller(|| Ok(arguments.trusted()))??;
     let known = TrustedInputs {
         keys: &keys,
@@ -24,7 +29,7 @@ async fn check_directory(arguments: &VerifyAuditArgs) -> anyhow::Result<Exit> {
     };
     let mut report = quorate_control::verify_log(&arguments.what, known)
         .await
-        .map_err(quorate_control::ControlError::from)?;
+        .map_err(ControlError::from)?;
     quorate_control::verify_copied_entries(&arguments.what, &copies, &mut report).await?;
     Ok(print_report(&report))
 }

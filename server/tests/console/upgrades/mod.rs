@@ -77,6 +77,8 @@ async fn earlier_version_restores_the_backup_of_an_upgrade() {
     for line in ["serve", "token list"] {
         expect(&site, QUORATE, line, 1, &words).await;
     }
+    let verify = format!("audit verify {}", site.data().display());
+    expect(&site, QUORATE, &verify, 1, &words).await;
     let restore = format!("restore {}", backup.display());
     let log = site.log();
     assert!(log.contains(&format!("`quorate {restore}`")), "{log}");
@@ -114,6 +116,22 @@ async fn failed_backup_prevents_the_conversion() {
     let words = ["cannot back up", BACKUP, "Nothing was converted"];
     expect(&site, &later, "serve", 1, &words).await;
     assert_accepts(&site.start("").await, &token).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_names_the_key_that_prevents_the_backup() {
+    let (site, token) = site_with_data().await;
+    expect(&site, QUORATE, "audit checkpoint", 0, &[]).await;
+    let later = later_version(&site, STORE_MIGRATION, AUDIT_MIGRATION);
+    let file = site.data().join("audit.key");
+    let key = fs::read(&file).unwrap();
+    fs::write(&file, "").unwrap();
+    expect(&site, &later, "check", 1, &["Copy audit.key from a backup"]).await;
+    expect(&site, &later, "serve", 1, &["cannot back up"]).await;
+
+    fs::write(&file, key).unwrap();
+    expect(&site, &later, "check", 0, &[]).await;
+    assert_accepts(&start(&site, &later).await, &token).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
