@@ -1,12 +1,14 @@
 //! The paths of the built files. The server provides them, because the names may contain a hash.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 /// Paths below the base path, each with a leading slash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Assets {
     /// All of `style/` in one file.
     pub style: String,
+    /// The content of that file.
+    pub style_text: Arc<str>,
     /// The font file that every page needs.
     pub font: String,
     /// The output of wasm-bindgen; exports the initialiser and `hydrate`.
@@ -32,6 +34,7 @@ impl Default for Assets {
     fn default() -> Self {
         Self {
             style: "/assets/quorate.css".to_owned(),
+            style_text: Arc::default(),
             font: "/assets/inter-latin-wght-normal.woff2".to_owned(),
             script: "/assets/quorate.js".to_owned(),
             part_loader: "/assets/quorate_pages.js".to_owned(),

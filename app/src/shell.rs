@@ -24,9 +24,7 @@ pub fn shell() -> impl IntoView {
     let initial = use_context::<InitialData>().unwrap_or_default();
     let base = BasePath(initial.base);
     let path = requested_path(&base);
-    // The sign-in form is not hydrated.
-    let part = initial.session.and(PagePart::of_path(&path));
-    document(&base, &path, initial.theme, part)
+    document(&base, &path, initial.theme, initial.session.is_some())
 }
 
 /// The router matches below the base path; a proxy may have removed the base already.
@@ -44,9 +42,11 @@ fn requested_path(base: &BasePath) -> String {
     inside
 }
 
-fn document(base: &BasePath, path: &str, theme: Theme, part: Option<PagePart>) -> AnyView {
+fn document(base: &BasePath, path: &str, theme: Theme, is_signed_in: bool) -> AnyView {
     let assets = use_context::<Assets>().unwrap_or_default();
     let theme = (theme != Theme::System).then_some(theme.as_str());
+    // The sign-in form is not hydrated.
+    let part = PagePart::of_path(path).filter(|_| is_signed_in);
     let start = start_script(base, &assets, part);
     view! {
         <!DOCTYPE html>
@@ -57,14 +57,13 @@ fn document(base: &BasePath, path: &str, theme: Theme, part: Option<PagePart>) -
                 <meta name="color-scheme" content="light dark"/>
                 <meta name="description" content=words::DESCRIPTION/>
                 <title inner_html=escaped(&title::of_path(path))></title>
-                <link rel="stylesheet" href=base.path(&assets.style)/>
+                {styles(base, &assets, is_signed_in)}
                 // Otherwise the browser asks for it only once it lays out the text.
                 <link rel="preload" href=base.path(&assets.font) r#as="font" r#type="font/woff2" crossorigin="anonymous"/>
                 <link rel="icon" type="image/svg+xml" href=base.path(&assets.icon)/>
                 <link rel="manifest" href=base.path(&assets.manifest) crossorigin="use-credentials"/>
                 <link rel="modulepreload" href=base.path(&assets.script) crossorigin="anonymous"/>
                 <link rel="modulepreload" href=base.path(&assets.part_loader) crossorigin="anonymous"/>
-                <link rel="preload" href=base.path(&assets.wasm) r#as="fetch" r#type="application/wasm" crossorigin="anonymous"/>
                 // With `async`, it listens for clicks before the first button is drawn.
                 <script type="module" r#async=true nonce=use_nonce()>{start}</script>
             </head>
@@ -75,6 +74,18 @@ fn document(base: &BasePath, path: &str, theme: Theme, part: Option<PagePart>) -
         </html>
     }
     .into_any()
+}
+
+/// With its styles inside, a page shows after one round trip instead of two. They have to be compressed for each
+/// response, so a page that anybody can request only links them.
+fn styles(base: &BasePath, assets: &Assets, is_signed_in: bool) -> AnyView {
+    if !is_signed_in {
+        return view! { <link rel="stylesheet" href=base.path(&assets.style)/> }.into_any();
+    }
+    // The style sheet names the fonts relative to its own file.
+    let in_assets = format!("url(\"{}", base.path("/assets/"));
+    let text = assets.style_text.replace("url(\"", &in_assets);
+    view! { <style nonce=use_nonce() inner_html=text></style> }.into_any()
 }
 
 /// Text for an element that does not support comments: it would display the renderer's markers.

@@ -15,8 +15,6 @@ function prefetch(files) {
     fetch(file, { redirect: "manual" }).then((response) => response.arrayBuffer()).catch(() => {});
   }
 }
-// The style sheet has arrived by the first frame, so they do not compete with it.
-requestAnimationFrame(() => prefetch(page.pageFiles));
 // Most buttons open the dialog, and most visits press none.
 for (const type of ["pointerover", "focusin", "click"]) {
   addEventListener(type, ({ target }) => target.closest?.("main button[type=button]") && prefetch(page.dialogFiles), true);
@@ -101,17 +99,22 @@ function fail(error) {
 // This is how a panic ends.
 addEventListener("error", ({ error }) => error instanceof WebAssembly.RuntimeError && fail(error));
 
-const parsed = new Promise((resolve) => (document.readyState === "loading" ? addEventListener("DOMContentLoaded", resolve) : resolve()));
+if (document.readyState === "loading") await new Promise((resolve) => addEventListener("DOMContentLoaded", resolve));
+// Loading and compiling the program would delay the first frame. A hidden tab draws none.
+await new Promise((resolve) => {
+  requestAnimationFrame(() => setTimeout(resolve));
+  setTimeout(resolve, 200);
+});
 try {
-  const program = await import(page.script);
-  await program.default({ module_or_path: page.wasm });
-  await parsed;
+  const loading = Promise.all([import(page.script), fetch(page.wasm)]);
+  prefetch(page.pageFiles);
+  const [program, wasm] = await loading;
+  await program.default({ module_or_path: wasm });
   if (!(await new Promise((done) => program.hydrate(page.base, done)))) throw new Error("a part is missing");
   state = "running";
   enterAgain();
   // The page finishes its start in the next frame: an open member panel would then cover the dialog.
   setTimeout(() => requestAnimationFrame(replay));
 } catch (error) {
-  await parsed;
   fail(error);
 }

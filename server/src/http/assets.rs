@@ -61,9 +61,14 @@ pub fn names() -> Assets {
     for file in parts.values_mut().flatten() {
         file.insert_str(0, "/assets/");
     }
+    let style = table::FILES
+        .iter()
+        .find(|file| manifest["css"] == file.name);
+    let style_text = style.map(content).unwrap_or_default();
     let default = Assets::default();
     Assets {
         style: path("css", default.style),
+        style_text: String::from_utf8_lossy(&style_text).into(),
         font: path("font", default.font),
         script: path("js", default.script),
         part_loader: path("parts", default.part_loader),
@@ -175,21 +180,21 @@ fn choose(index: usize, file: &Asset, headers: &HeaderMap) -> (Bytes, Option<Enc
 
 /// For the few clients that accept no compression. The files are decompressed once, not for each request.
 fn decompressed(index: usize) -> Bytes {
-    static FILES: LazyLock<Vec<Bytes>> = LazyLock::new(|| {
-        let content = |file: &Asset| match file.content {
-            AssetContent::Plain(content) => Bytes::from_static(content),
-            AssetContent::Compressed { gzip, .. } => decompress(gzip),
-        };
-        table::FILES.iter().map(content).collect()
-    });
+    static FILES: LazyLock<Vec<Bytes>> =
+        LazyLock::new(|| table::FILES.iter().map(content).collect());
     FILES.get(index).cloned().unwrap_or_default()
 }
 
-fn decompress(gzip: &[u8]) -> Bytes {
-    let mut content = Vec::new();
-    // The file is part of this program, so it is not damaged.
-    let _ = GzDecoder::new(gzip).read_to_end(&mut content);
-    content.into()
+fn content(file: &Asset) -> Bytes {
+    match file.content {
+        AssetContent::Plain(content) => Bytes::from_static(content),
+        AssetContent::Compressed { gzip, .. } => {
+            let mut content = Vec::new();
+            // The file is part of this program, so it is not damaged.
+            let _ = GzDecoder::new(gzip).read_to_end(&mut content);
+            content.into()
+        }
+    }
 }
 
 /// Whether one item of `Accept-Encoding` (`br`, `gzip;q=0.5`) accepts the encoding `name`.

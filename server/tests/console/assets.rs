@@ -81,7 +81,11 @@ async fn fonts_of_the_style_sheet_are_served() {
         .filter(|part| part.ends_with(".woff2"))
         .collect();
     assert_eq!(fonts.len(), 2, "{fonts:?}");
+    let cookie = console.session(AccessRole::Viewer).await;
+    let page = console.get("/").header("cookie", cookie).send().await;
+    let html = page.unwrap().text().await.unwrap();
     for name in fonts {
+        assert!(html.contains(&format!("url(\"/assets/{name}\")")), "{name}");
         let response = console
             .get(&format!("/assets/{name}"))
             .send()

@@ -42,9 +42,9 @@ async fn page_nonce_appears_only_in_nonce_attributes() {
             html.matches(&format!("nonce=\"{nonce}\"")).count()
         );
         assert!(html.contains(&format!("nonce=\"{nonce}\"")), "{path}");
-        let scripts = html.matches("<script").count();
+        let inline = html.matches("<script").count() + html.matches("<style").count();
         assert_eq!(
-            scripts,
+            inline,
             html.matches(&format!("nonce=\"{nonce}\"")).count(),
             "{path}"
         );

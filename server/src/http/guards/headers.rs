@@ -16,13 +16,13 @@ const STRICTEST_POLICY: &str = "default-src 'none'; frame-ancestors 'none'; base
 /// For the worker that keeps the event stream: it only connects to Quorate.
 pub const WORKER_POLICY: &str = "default-src 'none'; connect-src 'self'; frame-ancestors 'none'";
 
-/// The policy for a page whose inline script has this `nonce`.
+/// The policy for a page whose inline script and styles have this `nonce`.
 #[must_use]
 pub fn page_policy(nonce: &str) -> String {
     format!(
         "default-src 'none'; \
          script-src 'self' 'nonce-{nonce}' 'strict-dynamic' 'wasm-unsafe-eval'; \
-         style-src 'self'; img-src 'self' data:; font-src 'self'; connect-src 'self'; \
+         style-src 'self' 'nonce-{nonce}'; img-src 'self' data:; font-src 'self'; connect-src 'self'; \
          worker-src 'self'; manifest-src 'self'; form-action 'self'; base-uri 'none'; object-src 'none'; \
          frame-ancestors 'none'"
     )

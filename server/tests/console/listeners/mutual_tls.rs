@@ -143,7 +143,7 @@ async fn only_pinned_proxy_certificate_can_assert_users() {
         .unwrap();
     assert_eq!(response.status(), 200);
     let html = response.text().await.unwrap();
-    assert!(html.contains("Unsigned identity") && html.contains("root"));
+    assert!(html.contains("Unsigned identity") && html.contains(">root<"));
     let entry = recorded(&setup.console.control, "sign_in").await.remove(0);
     assert_eq!(entry.source.assurance, Some(Assurance::Mtls));
     assert_eq!(entry.source.peer.as_deref(), Some("127.0.0.1"));
