@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeSet, fs, process::Command};
 
-use serde_json::Value;
+use anyhow::Context as _;
+use serde_json::{Value, json};
 
 use super::{VERSION, create_empty_folder};
 use crate::{step, toolchain, tools, workspace::Workspace};
@@ -23,7 +24,7 @@ pub fn create(
         trees.push_str(&step::read(
             toolchain::cargo()
                 .current_dir(workspace.root())
-                .args(["tree", "--locked", "--prefix=none"])
+                .args(["tree", "--locked", "--prefix=none", "--format={p} |{l}|"])
                 .arg("--edges=normal,no-proc-macro")
                 .args(["--package", package, "--target", target]),
         )?);
@@ -48,7 +49,27 @@ pub fn create(
             object.remove(key);
         }
     }
+    sbom["metadata"]["component"]["type"] = json!("application");
+    // The lock file has no licenses.
+    for component in sbom["components"].as_array_mut().into_iter().flatten() {
+        let license = license_of(component, &trees)
+            .with_context(|| format!("{} has no license", component["name"]))?;
+        component["licenses"] = json!([{ "expression": license }]);
+    }
     Ok(serde_json::to_vec_pretty(&sbom)?)
+}
+
+/// As an SPDX expression. Old crates write a choice with a slash.
+fn license_of(component: &Value, tree: &str) -> Option<String> {
+    let start = format!(
+        "{} v{} ",
+        component["name"].as_str()?,
+        component["version"].as_str()?
+    );
+    let line = tree.lines().find(|line| line.starts_with(&start))?;
+    let license = line.split('|').nth(1).filter(|text| !text.is_empty())?;
+    let choices: Vec<&str> = license.split('/').map(str::trim).collect();
+    Some(choices.join(" OR "))
 }
 
 /// The lock file also has the crates of tests, of tools and of other systems.
@@ -67,7 +88,17 @@ fn keep_crates(lock: &str, tree: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{LOCK_ENTRY, keep_crates};
+    use serde_json::json;
+
+    use super::{LOCK_ENTRY, keep_crates, license_of};
+
+    #[test]
+    fn finds_the_license_of_the_same_version() {
+        let tree = "rand v0.9.20 |ISC|\nrand v0.9.2 |MIT / Zlib| (*)\nrand v0.8.0 ||\n";
+        let license = |version| license_of(&json!({ "name": "rand", "version": version }), tree);
+        assert_eq!(license("0.9.2").as_deref(), Some("MIT OR Zlib"));
+        assert_eq!(license("0.8.0"), None);
+    }
 
     #[test]
     fn keeps_only_the_linked_versions() {
