@@ -16,8 +16,9 @@ function prefetch(files) {
   }
 }
 // Most buttons open the dialog, and most visits press none.
+const DIALOG_BUTTON = "main button[type=button]";
 for (const type of ["pointerover", "focusin", "click"]) {
-  addEventListener(type, ({ target }) => target.closest?.("main button[type=button]") && prefetch(page.dialogFiles), true);
+  addEventListener(type, ({ target }) => target.closest?.(DIALOG_BUTTON) && prefetch(page.dialogFiles), true);
 }
 
 let state = "loading";
@@ -113,6 +114,8 @@ try {
   if (!(await new Promise((done) => program.hydrate(page.base, done)))) throw new Error("a part is missing");
   state = "running";
   enterAgain();
+  // On a phone, nothing announces a click.
+  if (matchMedia("(pointer: coarse)").matches && document.querySelector(DIALOG_BUTTON)) prefetch(page.dialogFiles);
   // The page finishes its start in the next frame: an open member panel would then cover the dialog.
   setTimeout(() => requestAnimationFrame(replay));
 } catch (error) {

@@ -54,6 +54,13 @@ test("the last early click opens its dialog once", async ({ demo, signedIn }) =>
   await expect(promote).not.toHaveAttribute("aria-busy");
 });
 
+test("a phone loads the dialog before the first tap", async ({ demo, signedIn, browser }) => {
+  const storageState = await (await signedIn(demo)).context().storageState();
+  const page = await browser.newPage({ storageState, hasTouch: true, isMobile: true });
+  await Promise.all([page.waitForRequest(/\/assets\/split_opened-\w+\.wasm$/), page.goto(`${demo.address}/clusters/demo`)]);
+  await page.close();
+});
+
 test("Escape withdraws an early click, and links need no program", { tag: "@full" }, async ({ demo, signedIn }) => {
   const page = await signedIn(demo);
   const cluster = new ClusterPage(page);

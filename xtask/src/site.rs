@@ -5,6 +5,7 @@
 //! hash in its name never changes, so browsers can cache it without a time limit.
 
 use std::{
+    cmp::Reverse,
     collections::BTreeMap,
     fs,
     io::Write as _,
@@ -99,6 +100,10 @@ pub fn build(workspace: &Workspace, profile: BuildProfile) -> anyhow::Result<Pat
         writer.write(name, content)?;
     }
     let mut part_files = bundle.part_files;
+    // Pages request them in this order. The large ones then use the link while the many small ones wait for round trips.
+    for files in part_files.values_mut() {
+        files.sort_by_key(|file| Reverse(named.get(file).map(|(_, content)| content.len())));
+    }
     for file in part_files.values_mut().flatten() {
         let hashed = name_of(file.as_str()).context("a file of a lazy part is missing")?;
         *file = hashed.to_owned();
