@@ -55,7 +55,10 @@ pub use auth::{
 pub use backups::{
     BackupTarget, Backups,
     database_move::{move_to_postgres, preview_move},
-    instances::{ServerLock, Standby, check_database_choice, check_signing_key, select_database},
+    instances::{
+        ServerLock, Standby, check_audit_files, check_database_choice, check_signing_key,
+        select_database,
+    },
     require_installation, require_sqlite,
     restore::{Restore, RestoreOptions, RestoredBackup},
     schedule::BackupSchedule,

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_audit_log::{AUDIT_FILE, follow_as_standby};
+use quorate_audit_log::{AUDIT_FILE, KEY_FILE, LogError, follow_as_standby};
 use quorate_database::{Candidate, Lease, LeaseState, Postgres, private_directory, sqlite};
 
 use crate::{
@@ -160,19 +160,44 @@ pub fn check_database_choice(directory: &Path, configured: Option<&Postgres>) ->
     }
 }
 
-/// Checks that the instance in `directory` has the key of the audit log in `postgres`, or else in SQLite.
+/// Checks that the instance in `directory` has the key of the audit log in this database.
 ///
 /// # Errors
 /// `Invalid` if it has not, `Store`.
-pub async fn check_signing_key(directory: &Path, postgres: Option<&Postgres>) -> Result<()> {
-    let connection = match postgres {
-        Some(postgres) => postgres.connect().await,
-        None => sqlite::connect(&sqlite::without_traces(&directory.join(AUDIT_FILE))).await,
+pub async fn check_signing_key(directory: &Path, postgres: &Postgres) -> Result<()> {
+    let mut connection = postgres
+        .connect()
+        .await
+        .map_err(ControlError::store(CONNECTING))?;
+    Ok(quorate_audit_log::check_signing_key(directory, &mut connection).await?)
+}
+
+/// With SQLite: checks that the end of the audit log is readable, and that its key is there. It verifies no entries.
+///
+/// # Errors
+/// `Invalid` if the log or its key is missing or damaged, `Store`.
+pub async fn check_audit_files(directory: &Path) -> Result<()> {
+    let file = directory.join(AUDIT_FILE);
+    let lost = |how: &str| {
+        ControlError::invalid(
+            format!("{} is {how}", file.display()),
+            "Stop Quorate, and restore a backup with `quorate restore FILE`.",
+        )
     };
-    let mut connection = connection.map_err(ControlError::store(CONNECTING))?;
-    let checked = quorate_audit_log::check_signing_key(directory, &mut connection).await;
-    let _closed_anyway = connection.close().await;
-    Ok(checked?)
+    // The log's file is created before its first key.
+    if directory.join(KEY_FILE).exists() && !file.metadata().is_ok_and(|file| file.len() > 0) {
+        return Err(lost("missing or empty"));
+    }
+    let check = async {
+        let mut connection = sqlite::connect(&sqlite::without_traces(&file)).await?;
+        let checked = quorate_audit_log::check_signing_key(directory, &mut connection).await;
+        let _closed_anyway = connection.close().await;
+        checked
+    };
+    match check.await {
+        Err(LogError::Read { source }) if sqlite::is_damage(&source) => Err(lost("damaged")),
+        checked => Ok(checked?),
+    }
 }
 
 /// Makes the configured database that of the installation in `directory`.

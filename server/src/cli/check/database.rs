@@ -1,7 +1,8 @@
 //! The results of `quorate check` for the database, and for the key of its audit log.
 
 use quorate_control::{
-    ControlError, Postgres, PostgresFacts, check_database_choice, check_signing_key, database_cause,
+    ControlError, Postgres, PostgresFacts, check_audit_files, check_database_choice,
+    check_signing_key, database_cause,
 };
 
 use super::line::{CheckLine, CheckMark};
@@ -19,9 +20,11 @@ pub async fn lines(configuration: &Configuration) -> Vec<CheckLine> {
         ));
     }
     let Some(postgres) = postgres else {
-        // A log that is missing or unreadable says nothing about the key.
-        if let Err(error @ ControlError::Invalid { .. }) = check_signing_key(data_dir, None).await {
-            let text = format!("the audit log cannot be signed: {error}");
+        // A directory that belongs to PostgreSQL has failed above. Other errors mean new data, or have their own line.
+        if lines.is_empty()
+            && let Err(error @ ControlError::Invalid { .. }) = check_audit_files(data_dir).await
+        {
+            let text = format!("the audit log cannot be used: {error}");
             lines.push(line(CheckMark::Failure, &text, &error.problem().hint));
         }
         return lines;
@@ -30,7 +33,7 @@ pub async fn lines(configuration: &Configuration) -> Vec<CheckLine> {
         Ok(facts) => {
             let is_attached = Postgres::of(data_dir).is_ok_and(|attached| attached.as_ref() == Some(postgres));
             lines.extend(of_facts(&facts, is_attached));
-            if let Err(error) = check_signing_key(data_dir, Some(postgres)).await {
+            if let Err(error) = check_signing_key(data_dir, postgres).await {
                 let text = format!("this instance cannot become active: {error}");
                 lines.push(line(CheckMark::Failure, &text, &error.problem().hint));
             }

@@ -135,6 +135,22 @@ async fn check_names_the_key_that_prevents_the_backup() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn check_finds_a_lost_audit_log() {
+    for (content, how) in [("", "missing or empty"), ("no database", "is damaged")] {
+        let (site, _token) = site_with_data().await;
+        expect(&site, QUORATE, "audit checkpoint", 0, &[]).await;
+        let backup = site.configuration().with_file_name("backup.tar.gz");
+        let backup = backup.display();
+        expect(&site, QUORATE, &format!("backup --out {backup}"), 0, &[]).await;
+        let _absent = fs::remove_file(site.data().join("quorate-audit.db-wal"));
+        fs::write(site.data().join("quorate-audit.db"), content).unwrap();
+        expect(&site, QUORATE, "check", 1, &[how, "`quorate restore FILE`"]).await;
+        expect(&site, QUORATE, &format!("restore {backup}"), 0, &[]).await;
+        expect(&site, QUORATE, "check", 0, &[]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn kill_during_a_migration_loses_nothing() {
     let (site, token) = site_with_data().await;
     let endless = later_version(&site, ENDLESS_MIGRATION, AUDIT_MIGRATION);
