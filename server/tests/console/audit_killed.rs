@@ -109,8 +109,10 @@ async fn kill_while_entries_are_written(rounds: u64) {
                     while let Ok(answer) =
                         http.post(&url).bearer_auth(&token).json(&body).send().await
                     {
-                        assert_eq!(answer.status(), 200);
+                        assert_eq!(answer.status(), 200, "{:?}", answer.text().await);
                         counted.fetch_add(1, Ordering::SeqCst);
+                        // An abandoned download would keep its slot for a moment.
+                        let _cut_by_the_kill = answer.bytes().await;
                     }
                 })
             })
