@@ -6,7 +6,12 @@ use std::{path::Path, sync::Arc};
 use quorate_database::{Connection, Pool, SharedDatabase, sqlite};
 
 use crate::{
-    SCHEMA, error::Trouble, keys::KeyFile, shared::Shared, witness::Witness, writer,
+    AUDIT_FILE, LogError, SCHEMA,
+    error::{Trouble, is_damage},
+    keys::KeyFile,
+    shared::Shared,
+    witness::{Witness, check_signing_key},
+    writer,
     writer::Signing,
 };
 
@@ -18,13 +23,7 @@ pub(crate) async fn open_file(
     signing: Signing,
     shared: &Arc<Shared>,
 ) -> sqlx::Result<Opened> {
-    // The log's file is created before its first key, also by another process.
-    let has_key = keys.read().is_ok_and(|keys| !keys.is_empty());
-    let is_missing = match std::fs::metadata(file) {
-        Ok(found) => found.len() == 0,
-        Err(error) => error.kind() == std::io::ErrorKind::NotFound,
-    };
-    if has_key && is_missing {
+    if is_lost(file, keys) {
         shared.report_tampering(&Trouble::LogMissing, None);
     }
 
@@ -32,6 +31,44 @@ pub(crate) async fn open_file(
     let current = Arc::clone(shared);
     let read = sqlite::readers(file, move |age| current.is_current(age)).await?;
     Ok((Some(write), read))
+}
+
+/// The log's file is created before its first key, also by another process.
+fn is_lost(file: &Path, keys: &KeyFile) -> bool {
+    let has_key = keys.read().is_ok_and(|keys| !keys.is_empty());
+    let is_missing = match std::fs::metadata(file) {
+        Ok(found) => found.len() == 0,
+        Err(error) => error.kind() == std::io::ErrorKind::NotFound,
+    };
+    has_key && is_missing
+}
+
+/// With SQLite: checks that the end of the log in `directory` is readable, and that its key is there. It verifies
+/// no entries, and changes nothing.
+///
+/// # Errors
+/// `Invalid` if the log or its key is missing or damaged, `Read`.
+pub async fn check_audit_files(directory: &Path) -> Result<(), LogError> {
+    let file = directory.join(AUDIT_FILE);
+    let lost = |trouble: Trouble| {
+        LogError::invalid(
+            trouble.to_string(),
+            "Stop Quorate, and restore a backup with `quorate restore FILE`. Without a backup, start a new log with `quorate audit acknowledge --reason TEXT`.",
+        )
+    };
+    if is_lost(&file, &KeyFile::of(directory)) {
+        return Err(lost(Trouble::LogMissing));
+    }
+    let check = async {
+        let mut connection = sqlite::connect(&sqlite::without_traces(&file)).await?;
+        let checked = check_signing_key(directory, &mut connection).await;
+        let _closed_anyway = connection.close().await;
+        checked
+    };
+    match check.await {
+        Err(LogError::Read { source }) if is_damage(&source) => Err(lost(Trouble::Damaged)),
+        checked => checked,
+    }
 }
 
 /// A key without a log is no sign of tampering here: the instances get it before the first one starts.

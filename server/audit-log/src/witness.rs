@@ -169,7 +169,10 @@ async fn require_signing_key(
             } else {
                 "the other instance"
             };
-            let hint = format!("Copy audit.key from {source} to {}.", directory.display());
+            let hint = format!(
+                "Copy audit.key from {source} to {}, with the same owner as that directory.",
+                directory.display()
+            );
             Err(LogError::invalid(trouble.to_string(), hint))
         }
     }

@@ -209,8 +209,9 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
     match (version, unreadable, diagnoses.saved_state_error) {
         (Err(error @ ControlError::IncompatibleData(_)), _, _)
         | (_, Err(error), _)
-        | (_, _, Some(error)) => lines.push(saved_state_line(error, configuration)),
-        (_, Ok(found), None) => lines.extend(found.iter().map(CheckLine::of_unreadable)),
+        | (_, _, Some(error))
+        | (Err(error), _, _) => lines.push(saved_state_line(error, configuration)),
+        (Ok(_), Ok(found), None) => lines.extend(found.iter().map(CheckLine::of_unreadable)),
     }
     let readiness = offline_readiness(configuration).await;
     for ((cluster, setup), diagnosis) in configuration

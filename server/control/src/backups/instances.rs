@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use quorate_audit_log::{AUDIT_FILE, KEY_FILE, LogError, follow_as_standby};
-use quorate_database::{Candidate, Lease, LeaseState, Postgres, private_directory, sqlite};
+use quorate_audit_log::follow_as_standby;
+use quorate_database::{Candidate, Lease, LeaseState, Postgres, private_directory};
 
 use crate::{
     Control, ControlError, Result,
@@ -172,32 +172,12 @@ pub async fn check_signing_key(directory: &Path, postgres: &Postgres) -> Result<
     Ok(quorate_audit_log::check_signing_key(directory, &mut connection).await?)
 }
 
-/// With SQLite: checks that the end of the audit log is readable, and that its key is there. It verifies no entries.
+/// Checks the audit log in SQLite, and its key.
 ///
 /// # Errors
-/// `Invalid` if the log or its key is missing or damaged, `Store`.
+/// `Invalid` if one of them is missing or damaged, `Store`.
 pub async fn check_audit_files(directory: &Path) -> Result<()> {
-    let file = directory.join(AUDIT_FILE);
-    let lost = |how: &str| {
-        ControlError::invalid(
-            format!("{} is {how}", file.display()),
-            "Stop Quorate, and restore a backup with `quorate restore FILE`.",
-        )
-    };
-    // The log's file is created before its first key.
-    if directory.join(KEY_FILE).exists() && !file.metadata().is_ok_and(|file| file.len() > 0) {
-        return Err(lost("missing or empty"));
-    }
-    let check = async {
-        let mut connection = sqlite::connect(&sqlite::without_traces(&file)).await?;
-        let checked = quorate_audit_log::check_signing_key(directory, &mut connection).await;
-        let _closed_anyway = connection.close().await;
-        checked
-    };
-    match check.await {
-        Err(LogError::Read { source }) if sqlite::is_damage(&source) => Err(lost("damaged")),
-        checked => Ok(checked?),
-    }
+    Ok(quorate_audit_log::check_audit_files(directory).await?)
 }
 
 /// Makes the configured database that of the installation in `directory`.

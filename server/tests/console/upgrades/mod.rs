@@ -136,18 +136,36 @@ async fn check_names_the_key_that_prevents_the_backup() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn check_finds_a_lost_audit_log() {
-    for (content, how) in [("", "missing or empty"), ("no database", "is damaged")] {
-        let (site, _token) = site_with_data().await;
-        expect(&site, QUORATE, "audit checkpoint", 0, &[]).await;
-        let backup = site.configuration().with_file_name("backup.tar.gz");
-        let backup = backup.display();
-        expect(&site, QUORATE, &format!("backup --out {backup}"), 0, &[]).await;
-        let _absent = fs::remove_file(site.data().join("quorate-audit.db-wal"));
-        fs::write(site.data().join("quorate-audit.db"), content).unwrap();
-        expect(&site, QUORATE, "check", 1, &[how, "`quorate restore FILE`"]).await;
-        expect(&site, QUORATE, &format!("restore {backup}"), 0, &[]).await;
-        expect(&site, QUORATE, "check", 0, &[]).await;
+    for (content, how) in [("", "is missing"), ("no database", "is damaged")] {
+        for has_backup in [true, false] {
+            let (site, _token) = site_with_data().await;
+            expect(&site, QUORATE, "audit checkpoint", 0, &[]).await;
+            let backup = site.configuration().with_file_name("backup.tar.gz");
+            let backup = backup.display();
+            expect(&site, QUORATE, &format!("backup --out {backup}"), 0, &[]).await;
+            let _absent = fs::remove_file(site.data().join("quorate-audit.db-wal"));
+            fs::write(site.data().join("quorate-audit.db"), content).unwrap();
+            let (hint, repair) = if has_backup {
+                ("restore FILE", format!("restore {backup}"))
+            } else {
+                let command = "audit acknowledge --reason TEXT";
+                (command, command.to_owned())
+            };
+            expect(&site, QUORATE, "check", 1, &[how, hint]).await;
+            expect(&site, QUORATE, &repair, 0, &[]).await;
+            expect(&site, QUORATE, "check", 0, &[]).await;
+        }
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_names_an_audit_log_that_cannot_be_opened() {
+    let (site, _token) = site_with_data().await;
+    let file = site.data().join("quorate-audit.db");
+    fs::remove_file(&file).unwrap();
+    fs::create_dir(&file).unwrap();
+    let words = ["Cannot read the saved state", "quorate-audit.db"];
+    expect(&site, QUORATE, "check", 0, &words).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
