@@ -125,13 +125,14 @@ pub const PAGES: &str = "Pages of the list";
 pub const OLDER: &str = "Older entries";
 pub const NEWEST: &str = "Newest entries";
 
-/// The length of the list; `more` if there are older entries.
+/// The length of the list, in which an intent and its outcome are one row; `more` if there are older entries.
 #[must_use]
 pub fn listed(rows: usize, more: bool) -> String {
-    match (rows, more) {
-        (1, false) => "1 entry".to_owned(),
-        (_, false) => format!("{rows} entries"),
-        (_, true) => format!("{rows} entries, more below"),
+    let rows = count(u64::try_from(rows).unwrap_or(u64::MAX), "row", "rows");
+    if more {
+        format!("{rows}, more below")
+    } else {
+        rows
     }
 }
 
