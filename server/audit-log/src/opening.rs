@@ -53,7 +53,7 @@ pub async fn check_audit_files(directory: &Path) -> Result<(), LogError> {
     let lost = |trouble: Trouble| {
         LogError::invalid(
             trouble.to_string(),
-            "Stop Quorate, and restore a backup with `quorate restore FILE`. Without a backup, start a new log with `quorate audit acknowledge --reason TEXT`.",
+            "Stop Quorate, and restore a backup with `quorate restore FILE`. Without a backup, restart Quorate and run `quorate audit acknowledge --reason TEXT`: that starts a new log.",
         )
     };
     if is_lost(&file, &KeyFile::of(directory)) {

@@ -134,27 +134,41 @@ async fn check_names_the_key_that_prevents_the_backup() {
     assert_accepts(&start(&site, &later).await, &token).await;
 }
 
+/// The content of a lost audit log, and what `check` calls it.
+const LOST_LOGS: [(&str, &str); 2] = [("", "is missing"), ("no database", "is damaged")];
+
+fn overwrite_audit_log(site: &Site, content: &str) {
+    let _absent = fs::remove_file(site.data().join("quorate-audit.db-wal"));
+    fs::write(site.data().join("quorate-audit.db"), content).unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn check_finds_a_lost_audit_log() {
-    for (content, how) in [("", "is missing"), ("no database", "is damaged")] {
-        for has_backup in [true, false] {
-            let (site, _token) = site_with_data().await;
-            expect(&site, QUORATE, "audit checkpoint", 0, &[]).await;
-            let backup = site.configuration().with_file_name("backup.tar.gz");
-            let backup = backup.display();
-            expect(&site, QUORATE, &format!("backup --out {backup}"), 0, &[]).await;
-            let _absent = fs::remove_file(site.data().join("quorate-audit.db-wal"));
-            fs::write(site.data().join("quorate-audit.db"), content).unwrap();
-            let (hint, repair) = if has_backup {
-                ("restore FILE", format!("restore {backup}"))
-            } else {
-                let command = "audit acknowledge --reason TEXT";
-                (command, command.to_owned())
-            };
-            expect(&site, QUORATE, "check", 1, &[how, hint]).await;
-            expect(&site, QUORATE, &repair, 0, &[]).await;
-            expect(&site, QUORATE, "check", 0, &[]).await;
-        }
+async fn advice_restores_a_lost_audit_log() {
+    for (content, how) in LOST_LOGS {
+        let (site, _token) = site_with_data().await;
+        expect(&site, QUORATE, "audit checkpoint", 0, &[]).await;
+        let backup = site.configuration().with_file_name("backup.tar.gz");
+        let backup = backup.display();
+        expect(&site, QUORATE, &format!("backup --out {backup}"), 0, &[]).await;
+        overwrite_audit_log(&site, content);
+        expect(&site, QUORATE, "check", 1, &[how, "`quorate restore FILE`"]).await;
+        expect(&site, QUORATE, &format!("restore {backup}"), 0, &[]).await;
+        expect(&site, QUORATE, "check", 0, &[]).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn advice_replaces_a_lost_audit_log_without_backup() {
+    let acknowledge = "audit acknowledge --reason TEXT";
+    for (content, how) in LOST_LOGS {
+        let (site, _token) = site_with_data().await;
+        expect(&site, QUORATE, "audit checkpoint", 0, &[]).await;
+        overwrite_audit_log(&site, content);
+        expect(&site, QUORATE, "check", 1, &[how, acknowledge]).await;
+        let _server = site.start("").await;
+        expect(&site, QUORATE, acknowledge, 0, &[]).await;
+        expect(&site, QUORATE, "audit checkpoint", 0, &["quorate-audit/"]).await;
+        expect(&site, QUORATE, "check", 0, &[]).await;
     }
 }
 
