@@ -91,7 +91,13 @@ pub const PARTS: &[Part] = &[
     Part {
         name: "pods",
         suites: &[Suite::Rust(
-            "binary(=full) & test(/^hosts::needs_pods::/) - test(/::(guides|kubeadm|recovery)::/)",
+            "binary(=full) & test(/^hosts::needs_pods::/) - test(/::(guides|kubeadm|limits|recovery)::/)",
+        )],
+    },
+    Part {
+        name: "pods-limits",
+        suites: &[Suite::Rust(
+            "binary(=full) & test(/^hosts::needs_pods::limits::/)",
         )],
     },
     Part {
