@@ -165,8 +165,12 @@ async fn advice_replaces_a_lost_audit_log_without_backup() {
         expect(&site, QUORATE, "audit checkpoint", 0, &[]).await;
         overwrite_audit_log(&site, content);
         expect(&site, QUORATE, "check", 1, &[how, acknowledge]).await;
-        let _server = site.start("").await;
-        expect(&site, QUORATE, acknowledge, 0, &[]).await;
+        // The server listens at once, but is ready only after the acknowledgement.
+        let (_server, ()) = tokio::join!(site.start(""), async {
+            let listens = async || site.data().join("address").exists();
+            wait::until("the server listens", wait::DEFAULT, listens).await;
+            expect(&site, QUORATE, acknowledge, 0, &[]).await;
+        });
         expect(&site, QUORATE, "audit checkpoint", 0, &["quorate-audit/"]).await;
         expect(&site, QUORATE, "check", 0, &[]).await;
     }
