@@ -68,7 +68,9 @@ export function journeys(kind: ProxyKind) {
       const cookie = await cookies(context, setup);
       for (const name of kind.forged) {
         const response = await setup.request("/access", { headers: { ...NAVIGATES, cookie, [name]: "root" } });
-        const annas = response.status === 200 && response.body.includes("anna") && !response.body.includes("root");
+        // The styles in the page have the selector `:root`.
+        const html = response.body.replace(/<style\b.*?<\/style>/gs, "");
+        const annas = response.status === 200 && html.includes("anna") && !html.includes("root");
         expect(annas || response.status === 400, `${name}: ${response.status}`).toBe(true);
       }
     });
