@@ -73,7 +73,8 @@ impl Site<'_, 1> {
         command_for(&view, part).unwrap()
     }
 
-    /// Nothing starts before all of them are lost. Otherwise `retry_join` could heal the cluster.
+    /// Nothing starts before all of them are lost, and a last survivor has given up leading. Otherwise
+    /// `retry_join` could heal the cluster.
     pub fn lose_volumes(&self, pods: &[&str]) {
         let claims: Vec<_> = pods.iter().map(|pod| format!("data-{pod}")).collect();
         self.lab.kubectl("cordon h1 h2 h3");
@@ -85,6 +86,12 @@ impl Site<'_, 1> {
                 && view["verdict"] != "ok"
                 && (view["leader"]["status"] == "agreed") == (pods.len() == 1)
         });
+        if pods.len() == 2 {
+            let survivor = PODS.iter().find(|pod| !pods.contains(pod)).unwrap();
+            self.lab.until(&format!(
+                "kubectl --namespace openbao exec {survivor} -- bao status | grep 'HA Mode *standby'"
+            ));
+        }
         self.lab.kubectl("uncordon h1 h2 h3");
     }
 
