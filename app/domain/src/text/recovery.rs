@@ -221,7 +221,7 @@ pub(crate) fn has_a_leader() -> String {
 }
 
 pub(crate) fn unsealing_heals() -> String {
-    "Enough voters run. Unseal them: the cluster then elects a leader, and loses nothing. If they cannot be unsealed, stop them first."
+    "Enough voters run. Unseal them: the cluster then elects a leader, and loses nothing. If they cannot be unsealed, stop or restart them first: an emptied node with retry_join can look sealed until it restarts."
         .to_owned()
 }
 

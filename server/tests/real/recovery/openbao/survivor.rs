@@ -77,6 +77,41 @@ async fn r01_cluster_that_can_heal_is_not_recovered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn emptied_node_that_looks_sealed_counts_only_until_it_restarts() {
+    let mut admin = start(Seal::Shamir, Backups::Plain).await;
+    admin.kept = admin.write().await;
+    let leader = admin.site.state().await.leader;
+    let emptied = others(&leader)[0];
+    let is_in = |state: &'static str| {
+        move |view: &Value| {
+            let mut members = view["members"].as_array().unwrap().iter();
+            members.any(|member| member["state"] == state)
+        }
+    };
+
+    admin.machines().kill(emptied);
+    admin.cluster().node(emptied).delete_data();
+    admin.machines().start(emptied).await;
+    let program = &admin.site.program;
+    program
+        .wait_for_view("real", "it looks sealed", is_in("sealed"))
+        .await;
+    admin.write().await;
+    admin.machines().kill(&leader);
+    admin.wait_for_loss().await;
+    let refusal = admin.refusal(recovery(json!({}))).await;
+    assert_mentions(&refusal["checks"], "restart them");
+
+    admin.machines().kill(emptied);
+    admin.machines().start(emptied).await;
+    let program = &admin.site.program;
+    program
+        .wait_for_view("real", "it is empty", is_in("not_started"))
+        .await;
+    admin.recover(json!({})).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn r02_returning_voters_block_success_and_are_critical_afterwards() {
     let mut admin = start(Seal::Shamir, Backups::Plain).await;
     let lost = others(&admin.lose_majority().await);
