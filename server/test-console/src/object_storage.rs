@@ -53,7 +53,8 @@ impl ObjectStorage {
         for option in [
             "ip=127.0.0.1",
             "ip.bind=127.0.0.1",
-            "volume.max=8",
+            // Room for 2 GB. The long kill loop stores half of that.
+            "volume.max=32",
             "master.volumeSizeLimitMB=64",
             "metricsPort=0",
             "s3.port.iceberg=0",

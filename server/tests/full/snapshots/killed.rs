@@ -33,10 +33,10 @@ async fn check_listed(storage: &ObjectStorage, identity: &Path, checked: &[Strin
 
 /// Starts a snapshot. A change that the last round interrupted is finished first.
 async fn begin(program: &Program) {
-    wait::for_some("the snapshot has begun", 90, async || {
+    wait::for_ok("the snapshot has begun", 90, async || {
         let arguments = ["snapshot", "real", "--reason", "a test", "--yes"];
-        let (code, _) = program.ctl(&arguments).await;
-        (code == 0).then_some(())
+        let (code, text) = program.ctl(&arguments).await;
+        if code == 0 { Ok(()) } else { Err(text) }
     })
     .await;
 }
@@ -90,10 +90,10 @@ async fn kill_during_snapshots(rounds: u32, megabytes: usize, copies: FailedCopi
         checked = check_listed(&storage, &identity, &checked).await;
     }
 
-    let outcome = wait::for_some("the next snapshot succeeds", 90, async || {
+    let outcome = wait::for_ok("the next snapshot succeeds", 90, async || {
         let arguments = ["snapshot", "real", "--reason", "a test", "--yes", "--wait"];
         let (code, text) = program.ctl(&arguments).await;
-        (code == 0).then_some(text)
+        if code == 0 { Ok(text) } else { Err(text) }
     })
     .await;
     assert!(outcome.contains("Stored in backups"), "{outcome}");
