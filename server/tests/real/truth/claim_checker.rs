@@ -10,6 +10,9 @@ use serde_json::{Value, json};
 
 use super::subject::{Effect, Times};
 
+/// Quorate counts a member within this time after the leader reports it as healthy again.
+const REPORT_READ_WITHIN: Duration = Duration::from_secs(10);
+
 /// A member's state, derived from its fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct MemberState {
@@ -93,6 +96,16 @@ impl ClaimChecker {
         };
         let mut inner = self.inner.lock().unwrap();
         inner.0.0.insert(member.to_owned(), state);
+    }
+
+    /// Records that the leader still reports a member as unhealthy after its fault. An alarm is not false until
+    /// [`REPORT_READ_WITHIN`] from now, even if the usual time for a recovery ends sooner.
+    pub fn extend_recovery(&self, member: &str) {
+        let end = Instant::now() + REPORT_READ_WITHIN;
+        let start = end.checked_sub(self.times.recovery).unwrap();
+        let mut inner = self.inner.lock().unwrap();
+        let state = inner.0.0.get_mut(member).unwrap();
+        state.since = state.since.max(start);
     }
 
     pub fn actual_state(&self) -> ActualState {

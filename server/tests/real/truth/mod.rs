@@ -1,8 +1,8 @@
 //! Injects random faults into real clusters. Every 100 ms a round compares Quorate's claims with the actual
 //! state, and it tries changes that would stop the cluster.
 //!
-//! The actual state is derived from the injected faults, never from Quorate. The rounds `bad_day` stage
-//! worse accidents, and follow Quorate's advice: see `accidents`.
+//! The actual state is derived from the injected faults and the cluster's own data, never from Quorate. The
+//! rounds `bad_day` stage worse accidents, and follow Quorate's advice: see `accidents`.
 
 mod accidents;
 mod claim_checker;

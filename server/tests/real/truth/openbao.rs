@@ -249,6 +249,16 @@ impl Subject for Openbao {
         }
     }
 
+    /// A standby calls the leader over gRPC, whose pauses between attempts grow with the length of a partition.
+    async fn is_reported_unhealthy(&self, member: &str) -> bool {
+        let Some(leader) = self.cluster.leader().await else {
+            return false;
+        };
+        let path = "sys/storage/raft/autopilot/state";
+        let (_, state) = self.cluster.get(&leader, path).await;
+        state["data"]["servers"][member]["healthy"] == false
+    }
+
     async fn write(&mut self, size: usize) -> bool {
         let Some(leader) = self.cluster.leader().await else {
             return false;

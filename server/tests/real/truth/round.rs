@@ -209,7 +209,20 @@ async fn one_fault<S: Subject>(
     subject.recover(&member, fault).await;
     checker.set(&member, None);
     if !checker.has_allowed_a_fatal_change() {
-        wait_until_healthy(subject, console, subject.times().recovery * 3).await;
+        tokio::select! {
+            () = wait_until_healthy(subject, console, subject.times().recovery * 3) => {}
+            () = follow_recovery(subject, checker, &member) => {}
+        }
+    }
+}
+
+/// Never ends. Tells the checker for how long the leader itself reports the member as unhealthy.
+async fn follow_recovery<S: Subject>(subject: &S, checker: &ClaimChecker, member: &str) {
+    loop {
+        if subject.is_reported_unhealthy(member).await {
+            checker.extend_recovery(member);
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
     }
 }
 

@@ -129,6 +129,12 @@ pub trait Subject: Send + 'static {
 
     async fn recover(&mut self, member: &str, fault: Fault);
 
+    /// Whether the leader itself reports the member as unhealthy. Only for backends where that can last longer
+    /// than [`Times::recovery`] after a fault.
+    async fn is_reported_unhealthy(&self, _member: &str) -> bool {
+        false
+    }
+
     /// Writes a value of this many bytes, at most 60,000. Returns whether it was stored.
     async fn write(&mut self, size: usize) -> bool;
 
