@@ -3,7 +3,7 @@
 use std::{
     fmt::Display,
     fs::File,
-    io::{Read as _, Seek as _},
+    io::{Read, Seek as _},
     path::{Path, PathBuf},
 };
 
@@ -80,7 +80,7 @@ impl VerifyAuditArgs {
             return self.proof(&keys);
         }
         if is_zip(beginning.get(..read).unwrap_or_default()) {
-            return verify_zip(file, known);
+            return verify_zip(&file, known);
         }
         if self
             .what
@@ -143,31 +143,35 @@ fn bundle(file: File, known: TrustedInputs<'_>) -> Exit {
     }
 }
 
+/// The manifest in a note, if one of the keys has signed it.
+fn signed_manifest(note: &str, keys: &[VerifierKey]) -> Option<Manifest> {
+    let note = SignedNote::parse(note).ok()?;
+    note.signers(keys).ok()?;
+    Manifest::of(&note)
+}
+
+/// Whether the manifest names the digest of this content.
+fn describes(manifest: &Manifest, mut content: impl Read) -> std::io::Result<bool> {
+    let mut digest = Digesting::new(std::io::sink());
+    std::io::copy(&mut content, &mut digest)?;
+    let found = digest.take("");
+    let mut files = manifest.files.iter();
+    Ok(files.any(|file| (file.bytes, file.sha256) == (found.bytes, found.sha256)))
+}
+
 /// Verifies an export with the note that names its digest.
 fn signed_export(
     name: &str,
-    mut export: File,
-    manifest: &str,
+    export: File,
+    note: &str,
     keys: &[VerifierKey],
 ) -> anyhow::Result<Exit> {
-    let mut digest = Digesting::new(std::io::sink());
-    std::io::copy(&mut export, &mut digest)?;
-    let found = digest.take("");
-    let note = SignedNote::parse(manifest);
-    let signers = note
-        .as_ref()
-        .map(|note| note.signers(keys).unwrap_or_default());
-    let manifest = note.as_ref().ok().and_then(Manifest::of);
-    let (Ok([_, ..]), Some(manifest)) = (signers.as_deref(), manifest) else {
+    let Some(manifest) = signed_manifest(note, keys) else {
         return Ok(not_proved(
             "the manifest is not signed by any of the given keys",
         ));
     };
-    let named = manifest
-        .files
-        .iter()
-        .any(|file| (file.bytes, file.sha256) == (found.bytes, found.sha256));
-    if !named {
+    if !describes(&manifest, export)? {
         let why = format!("{name} is not the file that the manifest describes");
         return Ok(not_proved(why));
     }
@@ -251,16 +255,41 @@ pub fn public_keys(arguments: &[String]) -> anyhow::Result<Vec<VerifierKey>> {
 }
 
 const DAMAGED: &str = "cannot read the ZIP file";
+/// In a ZIP file's end of central directory record, in bytes (PKWARE's APPNOTE.TXT, 4.3.16).
+const COMMENT_LENGTH_OFFSET: u64 = 20;
 
 /// Whether a file begins like a ZIP file.
 fn is_zip(beginning: &[u8]) -> bool {
     beginning.starts_with(b"PK\x03\x04")
 }
 
-/// Verifies the bundle in a ZIP file, and that its report is the one that Quorate signed for this bundle.
-fn verify_zip(file: File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
+/// Whether the file ends with a comment, signed by one of the keys, that names the digest of all bytes before
+/// its length. A signed note has no control characters, so it cannot hide a header of ZIP.
+fn is_signed_zip(
+    mut file: &File,
+    archive: &ZipArchive<FileReader>,
+    keys: &[VerifierKey],
+) -> std::io::Result<bool> {
+    let mut comment = Vec::new();
+    archive.comment().read_to_end(&mut comment)?;
+    let note = str::from_utf8(&comment).ok();
+    let Some(manifest) = note.and_then(|note| signed_manifest(note, keys)) else {
+        return Ok(false);
+    };
+    file.rewind()?;
+    let before = file.take(archive.eocd_offset() + COMMENT_LENGTH_OFFSET);
+    Ok(archive.end_offset() == file.metadata()?.len() && describes(&manifest, before)?)
+}
+
+/// Verifies that a ZIP file is the one that Quorate exported, then its bundle and its report.
+fn verify_zip(file: &File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
     let mut buffer = vec![0; RECOMMENDED_BUFFER_SIZE];
-    let archive = ZipArchive::from_file(file, &mut buffer).context(DAMAGED)?;
+    let archive = ZipArchive::from_file(file.try_clone()?, &mut buffer).context(DAMAGED)?;
+    if !known.keys.is_empty() && !is_signed_zip(file, &archive, known.keys).context(DAMAGED)? {
+        return Ok(not_proved(
+            "the ZIP file was changed or repacked, or none of the given keys has signed it. Ask for the file as Quorate exported it, and for the present keys",
+        ));
+    }
     let mut found = Vec::new();
     let mut entries = archive.entries(&mut buffer);
     while let Some(entry) = entries.next_entry().context(DAMAGED)? {
@@ -271,7 +300,6 @@ fn verify_zip(file: File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
         let mut members = found
             .iter()
             .filter(|(name, _)| name.to_lowercase().ends_with(ending));
-        // A second report would not be checked.
         let (Some((name, location)), None) = (members.next(), members.next()) else {
             anyhow::bail!("the ZIP file must have exactly one {ending} file");
         };
@@ -285,19 +313,6 @@ fn verify_zip(file: File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
     };
     let (name, report) = unpacked(".pdf")?;
     let note = std::io::read_to_string(unpacked(".pdf.manifest")?.1)?;
-    let manifest = SignedNote::parse(&note).ok();
-    let is_of_bundle = |manifest: Manifest| {
-        Some(manifest.root) == proof.root
-            && manifest.filter == proof.filter.as_deref().unwrap_or("{}")
-    };
-    if proof.holds()
-        && !manifest
-            .as_ref()
-            .and_then(Manifest::of)
-            .is_some_and(is_of_bundle)
-    {
-        proof.fault(format!("{name} is not the report of this bundle"));
-    }
     if known.keys.is_empty() {
         proof.note(format!("{name} is only checked with --key"));
     }

@@ -373,6 +373,35 @@ async fn auditor_verifies_bundle_by_following_the_report() {
     assert_eq!(run_typed(&manifest, folder.path()).0.status.code(), Some(1));
 }
 
+/// Writes forgeries of `download.zip`.
+const FORGE_ZIP_FILES: &str = r#"
+import io, pathlib, zipfile
+
+genuine = zipfile.ZipFile("download.zip")
+files = {name: genuine.read(name) for name in genuine.namelist()}
+report, bundle = (next(name for name in files if name.endswith(end)) for end in (".pdf", ".tar"))
+
+def packed(changes):
+    out = io.BytesIO()
+    with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
+        archive.comment = genuine.comment
+        for name, content in (files | changes).items():
+            archive.writestr(name, content)
+    return out.getvalue()
+
+download = pathlib.Path("download.zip").read_bytes()
+for name, content in {
+    "mixed": packed({bundle: pathlib.Path("later.tar").read_bytes()}),
+    # Many programs end a name at a zero byte, and overwrite the report.
+    "hidden": packed({report + "@x": "forged"}).replace(b".pdf@x", b".pdf\0x"),
+    "instructions": packed({"README.txt": "forged"}),
+    # Programs that read a stream unpack the first archive.
+    "prefixed": packed({report: "forged"}) + download,
+    "appended": download + b"forged",
+}.items():
+    pathlib.Path(name + ".zip").write_bytes(content)
+"#;
+
 #[tokio::test(flavor = "multi_thread")]
 async fn auditor_verifies_report_and_bundle_from_one_download() {
     let console = Running::start().await;
@@ -430,18 +459,20 @@ async fn auditor_verifies_report_and_bundle_from_one_download() {
     assert_eq!(done.status.code(), Some(0), "{output}");
     assert_eq!(output.matches("proved     ").count(), 2, "{output}");
 
-    // A genuine report with the genuine bundle of another export proves nothing.
+    // Each forgery has genuine files, and the genuine comment.
     let export = console.call("POST", "/api/v1/audit/exports");
     let later = get(export.json(&json!({ "format": "bundle" }))).await;
     std::fs::write(at("later.tar"), later.bytes().await.unwrap()).unwrap();
-    let mix = "python3 -m zipfile -c mixed.zip later.tar *.pdf *.manifest \
-        && quorate audit verify mixed.zip --key keys.txt";
-    let (done, output) = run_typed(mix, folder.path());
-    assert_eq!(done.status.code(), Some(1), "{output}");
-    assert!(
-        output.ends_with("is not the report of this bundle\nNOT PROVED\n"),
-        "{output}"
-    );
+    std::fs::write(at("forge.py"), FORGE_ZIP_FILES).unwrap();
+    let (done, output) = run_typed("python3 forge.py", folder.path());
+    assert!(done.status.success(), "{output}");
+    for forgery in ["mixed", "hidden", "instructions", "prefixed", "appended"] {
+        let verify = format!("quorate audit verify {forgery}.zip --key keys.txt");
+        let (done, output) = run_typed(&verify, folder.path());
+        assert_eq!(done.status.code(), Some(1), "{forgery}: {output}");
+        let is_named = output.contains("was changed or repacked");
+        assert!(is_named && output.ends_with("NOT PROVED\n"), "{output}");
+    }
 
     let verify = "quorate audit verify download.zip --key keys.txt";
     let mut changed = package.to_vec();

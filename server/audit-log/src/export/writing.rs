@@ -14,7 +14,7 @@ use quorate_audit_verify::{
     bundle::{Bundle, BundleError, BundleTrailer},
     checkpoint::Signed,
     manifest::{self, Digesting, Manifest},
-    note::{SigningKey, VerifierKey},
+    note::{NoteError, SigningKey, VerifierKey},
     personal::People,
     table,
     tree::Hash,
@@ -169,7 +169,11 @@ impl ExportPlan {
         package.add(&signed_digest, report.manifest.as_bytes())?;
         let content = package.finish()?.into_inner();
         let mut content = content.map_err(std::io::IntoInnerError::into_error)?;
-        let file = digested(&mut content, &self.name(Format::Zip))?;
+        let name = self.name(Format::Zip);
+        add_comment(&mut content, &name, |before| {
+            self.manifest(report.entries, before).sign(&self.keys)
+        })?;
+        let file = digested(&mut content, &name)?;
         let manifest = self.manifest(report.entries, file.clone());
         self.export(content, &file, &manifest)
     }
@@ -268,6 +272,22 @@ fn digested(content: &mut File, name: &str) -> std::io::Result<manifest::File> {
     let mut hasher = Digesting::new(std::io::sink());
     std::io::copy(content, &mut hasher)?;
     Ok(hasher.take(name))
+}
+
+/// Gives a finished ZIP file a comment that signs all bytes before its length. Programs differ in what they
+/// unpack from a forged ZIP file, so signatures of the files in it would not be enough.
+fn add_comment(
+    zip: &mut File,
+    name: &str,
+    sign: impl FnOnce(manifest::File) -> Result<String, NoteError>,
+) -> Result<(), BundleError> {
+    // Without a comment, the file ends with the length 0.
+    let length_at = zip.seek(SeekFrom::End(-2))?;
+    zip.set_len(length_at)?;
+    let comment = sign(digested(zip, name)?)?;
+    let length = u16::try_from(comment.len()).map_err(io::Error::other)?;
+    zip.write_all(&length.to_le_bytes())?;
+    Ok(zip.write_all(comment.as_bytes())?)
 }
 
 /// A file without a name that only Quorate's user can read; it disappears when closed.
