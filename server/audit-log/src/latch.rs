@@ -212,6 +212,13 @@ pub fn mark_restored(directory: &Path, at: Timestamp, now: Timestamp) -> std::io
     latch.write_to(&file.path)
 }
 
+/// What an administrator has to acknowledge in `directory`, as sentences. Changes nothing.
+#[must_use]
+pub fn pending_acknowledgement(directory: &Path) -> Option<String> {
+    let bytes = std::fs::read(directory.join(FILE)).ok()?;
+    Some(format!("{}.", read(&bytes)))
+}
+
 /// An unreadable file keeps the latch set.
 fn read(bytes: &[u8]) -> Latch {
     Latch::decode(bytes).unwrap_or_else(|error| Latch {

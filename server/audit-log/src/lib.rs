@@ -62,7 +62,7 @@ pub use error::{LogError, describe};
 pub use intents::Intent;
 pub use keys::KEY_FILE;
 use keys::KeyFile;
-pub use latch::{FILE as LATCH_FILE, mark_restored};
+pub use latch::{FILE as LATCH_FILE, mark_restored, pending_acknowledgement};
 pub use opening::check_audit_files;
 use opening::{open_file, open_in_postgres};
 use quorate_clock::Clock;

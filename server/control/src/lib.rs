@@ -101,7 +101,7 @@ pub use quorate_audit_log::{
     erasure::{ErasedPerson, Erasure, ErasurePreview},
     export::{Export, Format},
     holds::RetentionHold,
-    people as audit_people,
+    pending_acknowledgement, people as audit_people,
     reports::{ReportFile, ReportPlan, ReportRecipient},
     retention::Retention,
     signing_keys::{generate as generate_signing_key, trusted_in as installation_keys},

@@ -2,7 +2,7 @@
 
 use quorate_control::{
     ControlError, Postgres, PostgresFacts, check_audit_files, check_database_choice,
-    check_signing_key, database_cause,
+    check_signing_key, database_cause, pending_acknowledgement,
 };
 
 use super::line::{CheckLine, CheckMark};
@@ -19,9 +19,14 @@ pub async fn lines(configuration: &Configuration) -> Vec<CheckLine> {
             &error.problem().hint,
         ));
     }
+    let is_chosen = lines.is_empty();
+    if let Some(text) = pending_acknowledgement(data_dir) {
+        let text = format!("the audit log is blocked: {text}");
+        lines.push(CheckLine::new(CheckMark::Warning, "database", text));
+    }
     let Some(postgres) = postgres else {
         // A directory that belongs to PostgreSQL has failed above. Other errors mean new data, or have their own line.
-        if lines.is_empty()
+        if is_chosen
             && let Err(error @ ControlError::Invalid { .. }) = check_audit_files(data_dir).await
         {
             let text = format!("the audit log cannot be used: {error}");

@@ -153,7 +153,11 @@ async fn advice_restores_a_lost_audit_log() {
         overwrite_audit_log(&site, content);
         expect(&site, QUORATE, "check", 1, &[how, "`quorate restore FILE`"]).await;
         expect(&site, QUORATE, &format!("restore {backup}"), 0, &[]).await;
-        expect(&site, QUORATE, "check", 0, &[]).await;
+        let words = ["All access is suspended", "`quorate audit acknowledge`"];
+        expect(&site, QUORATE, "check", 0, &words).await;
+        expect(&site, QUORATE, "audit acknowledge --reason TEXT", 0, &[]).await;
+        let only_readiness = ["warn  sim  readiness", "1 warning found"];
+        expect(&site, QUORATE, "check", 0, &only_readiness).await;
     }
 }
 
