@@ -357,6 +357,7 @@ pub fn divergence(of: &DivergenceDetails<'_>) -> String {
         (Divergence::StillLearner, ..) => {
             "it is listed as a voter, but acts as a learner".to_owned()
         }
+        (Divergence::NoContact, ..) => "the leader has not heard from it".to_owned(),
         (Divergence::NoNewEntries, ..) => "it does not confirm new entries".to_owned(),
         _ => format!("the leader cannot reach it at {configured}"),
     }

@@ -46,6 +46,17 @@ fn voter_that_stops_following_is_not_counted_after_one_second() {
 }
 
 #[test]
+fn follower_that_the_leader_has_not_heard_from_is_not_counted() {
+    let cluster = TestCluster::voters(3).openbao().contact("n3", 40_000);
+    let view = cluster.poll().later(1_000).view();
+    assert_eq!(view.quorum.tolerates, Some(0));
+    assert_eq!(
+        view.issues[0].text,
+        "n3 runs but does not replicate: the leader has not heard from it."
+    );
+}
+
+#[test]
 fn voter_that_never_followed_is_not_counted_at_all() {
     let first = TestCluster::voters(3).names("n3", None).view();
     assert_eq!(first.quorum.tolerates, Some(0));
