@@ -89,7 +89,7 @@ impl Site<'_, 1> {
         if pods.len() == 2 {
             let survivor = PODS.iter().find(|pod| !pods.contains(pod)).unwrap();
             self.lab.until(&format!(
-                "kubectl --namespace openbao exec {survivor} -- bao status | grep 'HA Mode *standby'"
+                "kubectl --namespace openbao exec {survivor} -- bao status -tls-skip-verify | grep 'HA Mode *standby'"
             ));
         }
         self.lab.kubectl("uncordon h1 h2 h3");
