@@ -302,18 +302,18 @@ mod sqlite {
     async fn open_intent_without_change_closes_as_unknown() {
         let cluster = SimulatedCluster::healthy(3, 1);
         let directory = tempfile::tempdir().unwrap();
-        cluster.apply_after(Duration::from_millis(50));
+        cluster.apply_after(Duration::from_secs(3_600));
         let doomed = CrashingServer::new();
         doomed
             .submit_change(directory.path(), &cluster, promote("n4"))
             .await;
         doomed.crash().await;
+        cluster.carry_out();
         // The store is lost, but not the audit log.
         for ending in ["", "-wal", "-shm"] {
             let _absent =
                 std::fs::remove_file(directory.path().join(format!("quorate.db{ending}")));
         }
-        // If the outcome was recorded before the crash, there is nothing to close.
         let fixture = Fixture::again(directory, cluster).await;
         let closed = wait::for_some("the intent is closed", WAIT_LIMIT, async || {
             fixture
