@@ -87,10 +87,65 @@ async fn one_start_ends_outage_of_openbao() {
     assert_one_start_suffices(&console, "n1", "n2").await;
     cluster.node_mut("n3").start();
     let steps = next_steps(&console, "no-quorum", None, "Unseal n3").await;
-    assert_eq!(steps[1]["text"], "Leave n1 running.");
+    assert_eq!(steps[2]["text"], "Leave n1 running.");
     unseal(&cluster, &steps[0]).await;
     console.wait_for_view("a quorum", 90, holds_quorum).await;
     cluster.fill(1, 1).await;
+    console.running.stop().await;
+}
+
+/// n2 returns without its data and begins to join, and n3 stops. Follows the advice until n2 is seen to be empty.
+async fn outage_with_emptied_node(kind: Kind) -> (Cluster, Console) {
+    let mut cluster = Cluster::start(usual_shape(kind)).await;
+    let console = watch(kind, &cluster).await;
+    cluster.fill(1, 1).await;
+    cluster.node_mut("n2").kill();
+    cluster.node_mut("n2").lose_disk();
+    cluster.node_mut("n2").start();
+    next_steps(&console, "member-sealed", Some("n2"), "Unseal n2").await;
+    cluster.node_mut("n3").kill();
+    let has_no_leader = |view: &Value| member(view, "n1")["state"] == "no_leader";
+    console.wait_for_view("no leader", 60, has_no_leader).await;
+
+    let steps = next_steps(&console, "no-quorum", None, "Unseal n2").await;
+    let key = json!({ "key": cluster.unseal_key });
+    let (status, _) = cluster.put("n2", "sys/unseal", key).await;
+    assert_eq!(status, 0, "unsealing does not hang");
+    assert!(text(&steps[1]["text"]).starts_with("If unsealing hangs, restart that node"));
+    cluster.node_mut("n2").stop().await;
+    cluster.node_mut("n2").start();
+
+    let words = "n2 counts only if you start it with its existing data";
+    let steps = next_steps(&console, "no-quorum", None, words).await;
+    assert_eq!(steps[0]["text"], "Start n2 or n3.");
+    (cluster, console)
+}
+
+/// Unseals the voter that was started, and reads what was written before the outage.
+async fn assert_outage_ends(cluster: &Cluster, console: &Console, started: &str) {
+    let steps = next_steps(console, "no-quorum", None, &format!("Unseal {started}")).await;
+    unseal(cluster, &steps[0]).await;
+    console.wait_for_view("a quorum", 90, holds_quorum).await;
+    let is_read = async |cluster: &Cluster| cluster.get("n1", "filled/value-0").await.0 == 200;
+    cluster.until("the value is read", 30, is_read).await;
+    cluster.fill(1, 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stopped_voter_ends_outage_with_emptied_node() {
+    let (mut cluster, console) = outage_with_emptied_node(Kind::Vault).await;
+    cluster.node_mut("n3").start();
+    assert_outage_ends(&cluster, &console, "n3").await;
+    console.running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn former_data_ends_outage_with_emptied_node() {
+    let (mut cluster, console) = outage_with_emptied_node(Kind::Openbao).await;
+    cluster.node_mut("n2").stop().await;
+    cluster.node_mut("n2").restore_disk();
+    cluster.node_mut("n2").start();
+    assert_outage_ends(&cluster, &console, "n2").await;
     console.running.stop().await;
 }
 
@@ -115,8 +170,9 @@ async fn sealed_vault_nodes_are_one_issue() {
         );
         assert!(text(&view["issues"][0]["hint"]).starts_with("Unseal n"));
     }
-    for step in next_steps(&console, "no-quorum", None, "(0 of 1 keys entered)").await {
-        unseal(&cluster, &step).await;
+    let steps = next_steps(&console, "no-quorum", None, "(0 of 1 keys entered)").await;
+    for step in &steps[..3] {
+        unseal(&cluster, step).await;
     }
     console.wait_for_view("ok", 90, is_ok).await;
     console.running.stop().await;

@@ -5,7 +5,7 @@ use std::{os::unix::fs::symlink, sync::Arc, time::Duration};
 use quorate_driver_api::Driver;
 use quorate_drivers::ConnectionSettings;
 use quorate_model::{Kind, Secret};
-use quorate_test_base::tools;
+use quorate_test_base::{tools, wait};
 use quorate_test_console::console::{self, watching};
 use quorate_test_support::{
     certificates::{Certificates, SOON},
@@ -327,13 +327,14 @@ impl AccidentSubject for Openbao {
     }
 
     /// Does not wait for the node's health, which may depend on a leader.
-    async fn unseal(&self, member: usize) {
+    async fn unseal(&self, member: usize) -> bool {
         let id = &self.cluster.nodes[member].id;
-        let is_unsealed = async |cluster: &Cluster| {
-            let key = json!({ "key": cluster.unseal_key });
-            cluster.put(id, "sys/unseal", key).await.1["sealed"] == false
-        };
-        self.cluster.until("it is unsealed", 60, is_unsealed).await;
+        let unsealed = wait::try_for_ok("it is unsealed", 60, async || {
+            let key = json!({ "key": self.cluster.unseal_key });
+            let (_, status) = self.cluster.put(id, "sys/unseal", key).await;
+            (status["sealed"] == false).then_some(()).ok_or(())
+        });
+        unsealed.await.is_ok()
     }
 
     async fn stage(&mut self, accident: Accident, roles: Roles) -> Option<Value> {
@@ -382,7 +383,7 @@ impl Openbao {
         tokio::time::sleep(Duration::from_secs(6)).await;
         for member in returning {
             self.cluster.nodes[*member].start();
-            self.unseal(*member).await;
+            assert!(self.unseal(*member).await, "it stays sealed");
         }
     }
 }

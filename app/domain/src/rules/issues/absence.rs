@@ -51,10 +51,8 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
     let majority = usize::try_from(status.quorum.majority).unwrap_or(usize::MAX);
     let to_start = majority.saturating_sub(running_voters + sealed.len());
 
-    let reports = sealed.iter().filter_map(|member| member.report);
-    let mut steps: Vec<NextStep> = reports
-        .map(|report| advice::unseal(status, report))
-        .collect();
+    let reports: Vec<_> = sealed.iter().filter_map(|member| member.report).collect();
+    let mut steps = advice::unseal_without_leader(status, &reports);
     steps.extend(
         cut_off
             .iter()
@@ -68,6 +66,9 @@ pub(super) fn repair(status: &ClusterStatus<'_>) -> Vec<NextStep> {
             to_start,
             &names(&down),
         )));
+        let emptied = names(&with(|cause| cause == Absent::NotStarted));
+        let conditions = emptied.into_iter().map(text::start_with_former_data);
+        steps.extend(conditions.map(NextStep::manual));
         let timed_out: Vec<_> = down
             .into_iter()
             .filter(|member| member.has_timed_out())

@@ -1,7 +1,8 @@
 //! Next steps that depend on the state of the whole cluster.
 
 use quorate_model::{
-    Action, Answer, Divergence, Goal, MemberIds, MemberState, NextStep, NodeReport, Role, StoreSize,
+    Action, Answer, Divergence, Goal, MemberIds, MemberState, NextStep, NodeReport, Role,
+    StoreSize, Unseal,
 };
 
 use super::pods;
@@ -248,6 +249,22 @@ pub(super) fn unseal(status: &ClusterStatus<'_>, node: &NodeReport) -> NextStep 
         endpoint(status, node),
         node.response.unseal,
     )
+}
+
+/// How to unseal nodes while there may be no leader. Their responses do not show whether they have data.
+pub(super) fn unseal_without_leader(
+    status: &ClusterStatus<'_>,
+    nodes: &[&NodeReport],
+) -> Vec<NextStep> {
+    // While unsealing hangs, a node does not say what it waits for.
+    let may_hang =
+        |node: &&NodeReport| matches!(node.response.unseal, Some(Unseal::Keys(_)) | None);
+    let restart = nodes
+        .iter()
+        .any(may_hang)
+        .then(|| NextStep::manual(text::restart_if_unsealing_hangs()));
+    let steps = nodes.iter().map(|node| unseal(status, node));
+    steps.chain(restart).collect()
 }
 
 /// Every write waits for the leader's disk, but only for the faster followers.

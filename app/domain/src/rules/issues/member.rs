@@ -192,10 +192,7 @@ pub(super) fn unlisted_node_issues(status: &ClusterStatus<'_>, found: &mut Vec<I
     let nodes = status.observation.nodes.iter();
     let sealed: Vec<&NodeReport> = nodes.filter(|node| node.answer == Answer::Sealed).collect();
     if !sealed.is_empty() {
-        let steps = sealed
-            .iter()
-            .map(|node| advice::unseal(status, node))
-            .collect();
+        let steps = advice::unseal_without_leader(status, &sealed);
         let describe = |names: &[&str]| text::member_sealed(names, steps);
         let code = IssueCode::MemberSealed;
         found.push(issue_about(

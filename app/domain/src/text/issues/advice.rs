@@ -108,6 +108,12 @@ pub fn bring_back_voters(needed: usize, down: &[&str]) -> String {
     }
 }
 
+/// An empty node can only join a cluster that has a leader.
+#[must_use]
+pub fn start_with_former_data(name: &str) -> String {
+    format!("{name} counts only if you start it with its existing data directory.")
+}
+
 /// After a restart without a quorum, a node may be sealed or answer nothing.
 #[must_use]
 pub fn leave_running(names: &[&str]) -> String {
@@ -167,6 +173,13 @@ pub fn unseal(name: &str, progress: Option<UnsealProgress>) -> String {
         "Unseal {name} at its own address{}.",
         progress.unwrap_or_default()
     )
+}
+
+/// An emptied node that has begun to join needs a leader to be unsealed.
+#[must_use]
+pub fn restart_if_unsealing_hangs() -> String {
+    "If unsealing hangs, restart that node: an emptied node with retry_join can look sealed until it restarts."
+        .to_owned()
 }
 
 #[must_use]

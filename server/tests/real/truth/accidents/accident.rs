@@ -116,7 +116,8 @@ pub trait AccidentSubject: Subject {
     /// as were `acknowledged`.
     async fn has_write(&self, member: usize, key: &str, acknowledged: u64) -> bool;
 
-    async fn unseal(&self, _member: usize) {
+    /// Returns whether the member is unsealed within a minute.
+    async fn unseal(&self, _member: usize) -> bool {
         panic!("{} has no seal", Self::NAME);
     }
 

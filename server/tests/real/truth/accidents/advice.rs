@@ -102,15 +102,23 @@ fn member(name: &str, view: &Value, voters: &[String]) -> Option<usize> {
     voters.iter().position(|voter| voter == id)
 }
 
+pub fn restarts_if_unsealing_hangs(issue: &Value) -> bool {
+    let steps = issue["next_steps"].as_array().unwrap().iter();
+    let mut texts = steps.filter_map(|step| step["text"].as_str());
+    texts.any(|text| text.starts_with("If unsealing hangs, restart that node"))
+}
+
 impl Task {
-    pub async fn perform<S: AccidentSubject>(self, subject: &mut S, member: usize) {
+    /// Returns `false` if the task hangs, which only unsealing can.
+    pub async fn perform<S: AccidentSubject>(self, subject: &mut S, member: usize) -> bool {
         let id = subject.voters().remove(member);
         match self {
             Self::Start => subject.inject(&id, Fault::Restart).await,
             Self::StartWithData => subject.recover(&id, Fault::LoseDisk).await,
-            Self::Unseal => subject.unseal(member).await,
+            Self::Unseal => return subject.unseal(member).await,
             Self::Stop => subject.inject(&id, Fault::Kill).await,
         }
+        true
     }
 }
 

@@ -12,7 +12,7 @@ mod score;
 use std::time::{Duration, Instant};
 
 pub use accident::{Accident, AccidentSubject, Roles};
-use advice::Instruction;
+use advice::{Instruction, Task};
 use probe::Probe;
 pub use probe::Writer;
 use quorate_test_base::wait;
@@ -198,7 +198,12 @@ impl<S: AccidentSubject> Day<'_, S> {
             }
             Instruction::Manual(task, members) => {
                 for member in members {
-                    task.perform(&mut *self.subject, member).await;
+                    if !task.perform(&mut *self.subject, member).await {
+                        let is_foreseen = self.accident == Accident::WipedAndKilled
+                            && advice::restarts_if_unsealing_hangs(issue);
+                        assert!(is_foreseen, "this step hangs: {step}");
+                        Task::Start.perform(&mut *self.subject, member).await;
+                    }
                 }
             }
         }

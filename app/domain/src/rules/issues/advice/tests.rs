@@ -164,10 +164,17 @@ fn lost_quorum_names_the_fewest_voters_to_start() {
 }
 
 #[test]
+fn emptied_voter_needs_its_data_to_end_an_outage() {
+    let hint = hint(TestCluster::voters(3).emptied("n2").silent("n3"));
+    let start = "Start n2 or n3. n2 counts only if you start it with its existing data directory.";
+    assert!(hint.starts_with(start), "{hint}");
+}
+
+#[test]
 fn unsealing_comes_first_and_may_suffice() {
     let cluster = TestCluster::voters(3).openbao().silent("n2");
     let cluster = cluster.answer("n3", Answer::Sealed);
-    let expected = "Unseal n3 at its own address. Leave n1 running.";
+    let expected = "Unseal n3 at its own address. If unsealing hangs, restart that node: an emptied node with retry_join can look sealed until it restarts. Leave n1 running.";
     assert_eq!(hint(cluster), expected);
 }
 
