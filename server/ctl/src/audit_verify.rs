@@ -1,6 +1,7 @@
 //! `quorate audit verify` for files that Quorate has exported. It needs no server and no network.
 
 use std::{
+    ffi::OsStr,
     fmt::Display,
     fs::File,
     io::{Read, Seek as _},
@@ -76,20 +77,17 @@ impl VerifyAuditArgs {
         let mut file = open(&self.what)?;
         let mut beginning = [0; 64];
         let read = file.read(&mut beginning)?;
-        if tlog_proof::is_one(beginning.get(..read).unwrap_or_default()) {
-            return self.proof(&keys);
+        let beginning = beginning.get(..read).unwrap_or_default();
+        // The name comes first. Otherwise, a genuine file of another kind would be proved in place of a forged one.
+        match self.what.extension().and_then(OsStr::to_str) {
+            Some("manifest") => self.manifest(&keys),
+            Some("tlog-proof") => self.proof(&keys),
+            Some("zip") => verify_zip(&file, known),
+            Some("tar") => Ok(bundle(file, known)),
+            _ if tlog_proof::is_one(beginning) => self.proof(&keys),
+            _ if is_zip(beginning) => verify_zip(&file, known),
+            _ => Ok(bundle(file, known)),
         }
-        if is_zip(beginning.get(..read).unwrap_or_default()) {
-            return verify_zip(&file, known);
-        }
-        if self
-            .what
-            .extension()
-            .is_some_and(|extension| extension == "manifest")
-        {
-            return self.manifest(&keys);
-        }
-        Ok(bundle(file, known))
     }
 
     fn proof(&self, keys: &[VerifierKey]) -> anyhow::Result<Exit> {
@@ -263,17 +261,17 @@ fn is_zip(beginning: &[u8]) -> bool {
     beginning.starts_with(b"PK\x03\x04")
 }
 
+const CHANGED: &str = "the ZIP file was changed or repacked, or none of the given keys has signed it. Ask for the file as Quorate exported it, and for the keys of that time";
+
 /// Whether the file ends with a comment, signed by one of the keys, that names the digest of all bytes before
 /// its length. A signed note has no control characters, so it cannot hide a header of ZIP.
 fn is_signed_zip(
     mut file: &File,
     archive: &ZipArchive<FileReader>,
+    comment: &str,
     keys: &[VerifierKey],
 ) -> std::io::Result<bool> {
-    let mut comment = Vec::new();
-    archive.comment().read_to_end(&mut comment)?;
-    let note = str::from_utf8(&comment).ok();
-    let Some(manifest) = note.and_then(|note| signed_manifest(note, keys)) else {
+    let Some(manifest) = signed_manifest(comment, keys) else {
         return Ok(false);
     };
     file.rewind()?;
@@ -281,14 +279,23 @@ fn is_signed_zip(
     Ok(archive.end_offset() == file.metadata()?.len() && describes(&manifest, before)?)
 }
 
+/// A note's signature lines are not signed. An added one can have any text, and `unzip` prints it.
+fn name_same_keys(comment: &str, note: &str) -> bool {
+    match (SignedNote::parse(comment), SignedNote::parse(note)) {
+        (Ok(comment), Ok(note)) => comment.named().eq(note.named()),
+        _ => false,
+    }
+}
+
 /// Verifies that a ZIP file is the one that Quorate exported, then its bundle and its report.
 fn verify_zip(file: &File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
     let mut buffer = vec![0; RECOMMENDED_BUFFER_SIZE];
     let archive = ZipArchive::from_file(file.try_clone()?, &mut buffer).context(DAMAGED)?;
-    if !known.keys.is_empty() && !is_signed_zip(file, &archive, known.keys).context(DAMAGED)? {
-        return Ok(not_proved(
-            "the ZIP file was changed or repacked, or none of the given keys has signed it. Ask for the file as Quorate exported it, and for the present keys",
-        ));
+    let comment = std::io::read_to_string(archive.comment()).unwrap_or_default();
+    if !known.keys.is_empty()
+        && !is_signed_zip(file, &archive, &comment, known.keys).context(DAMAGED)?
+    {
+        return Ok(not_proved(CHANGED));
     }
     let mut found = Vec::new();
     let mut entries = archive.entries(&mut buffer);
@@ -315,6 +322,8 @@ fn verify_zip(file: &File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
     let note = std::io::read_to_string(unpacked(".pdf.manifest")?.1)?;
     if known.keys.is_empty() {
         proof.note(format!("{name} is only checked with --key"));
+    } else if !name_same_keys(&comment, &note) {
+        return Ok(not_proved(CHANGED));
     }
     // Readers go by the last line, so nothing may follow a failure.
     let exit = print_report(&proof);

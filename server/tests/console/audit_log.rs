@@ -390,7 +390,9 @@ def packed(changes):
     return out.getvalue()
 
 download = pathlib.Path("download.zip").read_bytes()
+comment = genuine.comment + "\u2014 forged AAAAAAAA\n".encode()
 for name, content in {
+    "commented": download[:-len(genuine.comment) - 2] + len(comment).to_bytes(2, "little") + comment,
     "mixed": packed({bundle: pathlib.Path("later.tar").read_bytes()}),
     # Many programs end a name at a zero byte, and overwrite the report.
     "hidden": packed({report + "@x": "forged"}).replace(b".pdf@x", b".pdf\0x"),
@@ -466,12 +468,32 @@ async fn auditor_verifies_report_and_bundle_from_one_download() {
     std::fs::write(at("forge.py"), FORGE_ZIP_FILES).unwrap();
     let (done, output) = run_typed("python3 forge.py", folder.path());
     assert!(done.status.success(), "{output}");
-    for forgery in ["mixed", "hidden", "instructions", "prefixed", "appended"] {
+    for forgery in [
+        "commented",
+        "mixed",
+        "hidden",
+        "instructions",
+        "prefixed",
+        "appended",
+    ] {
         let verify = format!("quorate audit verify {forgery}.zip --key keys.txt");
         let (done, output) = run_typed(&verify, folder.path());
         assert_eq!(done.status.code(), Some(1), "{forgery}: {output}");
         let is_named = output.contains("was changed or repacked");
         assert!(is_named && output.ends_with("NOT PROVED\n"), "{output}");
+    }
+
+    // A genuine file of another kind does not stand in for the one that was asked for.
+    std::fs::write(at("forged.pdf"), "forged").unwrap();
+    for (genuine, name) in [
+        ("download.zip", "forged.pdf.manifest"),
+        ("download.zip", "forged.tlog-proof"),
+        ("download.zip", "forged.tar"),
+        ("later.tar", "forged.zip"),
+    ] {
+        let verify = format!("cp {genuine} {name} && quorate audit verify {name} --key keys.txt");
+        let (done, output) = run_typed(&verify, folder.path());
+        assert_eq!(done.status.code(), Some(1), "{name}: {output}");
     }
 
     let verify = "quorate audit verify download.zip --key keys.txt";
