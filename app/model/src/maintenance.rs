@@ -115,6 +115,8 @@ pub struct MaintenanceEnd {
     pub confirm: bool,
     /// It ends at once, even if the members are not back. For administrators.
     pub force: bool,
+    /// The caller has seen a new process of each member. It counts only for those that report no start time.
+    pub restarted: bool,
     /// That of the host now.
     pub boot_id: Option<String>,
     /// The caller's work has failed. That is only recorded, and nothing ends.
@@ -125,12 +127,14 @@ impl MaintenanceEnd {
     pub const CONFIRM: Self = Self {
         confirm: true,
         force: false,
+        restarted: false,
         boot_id: None,
         failed: false,
     };
     pub const FORCE: Self = Self {
         confirm: false,
         force: true,
+        restarted: false,
         boot_id: None,
         failed: false,
     };

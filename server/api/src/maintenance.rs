@@ -125,6 +125,10 @@ pub struct EndMaintenanceRequest {
     /// End it at once, even if the members are not back. For administrators.
     #[serde(default)]
     pub force: bool,
+    /// The caller has seen a new process of each member. That proves the restart of those that report no start
+    /// time, and no reboot.
+    #[serde(default)]
+    pub restarted: bool,
     /// The boot ID of the host now. It proves the reboot if it differs from that of the request.
     #[schema(pattern = "^[0-9A-Za-z-]{1,64}$")]
     pub boot_id: Option<String>,
@@ -139,6 +143,7 @@ impl From<EndMaintenanceRequest> for MaintenanceEnd {
         Self {
             confirm: request.confirm,
             force: request.force,
+            restarted: request.restarted,
             boot_id: request.boot_id,
             failed: request.failed.unwrap_or(false),
         }

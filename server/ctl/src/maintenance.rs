@@ -297,7 +297,7 @@ impl EndArgs {
                 confirm: self.confirm,
                 force: self.force,
                 boot_id: self.boot_id,
-                failed: None,
+                ..Default::default()
             };
             for maintenance in &mut all {
                 let id = maintenance.id.clone();

@@ -267,6 +267,10 @@ impl Maintenances {
                 AuditAction::MaintenanceReleased,
                 "No restart is pending. It ends when the members are back.",
             ),
+            (true, how) if how.restarted => (
+                AuditAction::MaintenanceReleased,
+                "The caller reports a restart. It ends when the members are back.",
+            ),
             (true, _) if maintenance::is_reboot_reported(&maintenance) => (
                 AuditAction::MaintenanceReleased,
                 "The caller reports that the host has rebooted. It ends when the members are back.",

@@ -438,6 +438,9 @@ impl Job {
         self.state.last = Some((turn.index, needs_keys));
         if let Some(id) = maintenance {
             let end = EndMaintenanceRequest {
+                // A built-in script succeeds only with a new process. A custom command may have done nothing.
+                restarted: task.action == Action::Restart
+                    && self.deployment.deployment.is_built_in(),
                 boot_id,
                 ..Default::default()
             };

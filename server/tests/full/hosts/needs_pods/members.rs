@@ -1,7 +1,10 @@
 //! Restarts and changes of members in a StatefulSet, each with one command.
 
 use super::pods::{HELM_UPGRADE, PODS};
-use crate::hosts::{lab::Lab, site::Site};
+use crate::hosts::{
+    lab::Lab,
+    site::{Site, one_command},
+};
 
 fn upgrades_restarts_and_replaces(row: &str) {
     let lab = Lab::start(&[&format!("{row}@bao-2.6")]);
@@ -43,6 +46,34 @@ fn shamir_pods_are_upgraded_restarted_and_replaced() {
 #[test]
 fn automatic_pods_are_upgraded_restarted_and_replaced() {
     upgrades_restarts_and_replaces("pods-auto");
+}
+
+/// Puts a kubectl first in the path that freezes Quorate until a deleted pod is unsealed again.
+const HIDE_RESTARTS: &str = r#"mkdir bin; cat >bin/kubectl <<'END'
+#!/bin/sh
+pod=$(echo "$*" | sed -n 's/.* delete pod \(openbao-[0-9]\) .*/\1/p')
+[ -n "$pod" ] || exec /usr/local/bin/kubectl "$@"
+sudo systemctl kill --signal STOP quorate
+kubectl --namespace openbao delete "pod/$pod"
+until bao status -address "https://$pod.openbao-internal.openbao.svc.cluster.local:8200"; do sleep 1; done >/dev/null 2>&1
+sudo systemctl kill --signal CONT quorate
+END
+chmod +x bin/kubectl; PATH=~/bin:$PATH"#;
+
+/// By default, OpenBao reports no start time, and such a pod is away for only about a second.
+#[test]
+fn unobserved_restart_of_automatic_pods_succeeds() {
+    let lab = Lab::start(&["pods-auto"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    let pods = || lab.field("pods", ".items[*].metadata.uid");
+    let before = pods();
+    let restart = format!("{HIDE_RESTARTS}; {}", one_command("restart bao"));
+    lab.run("ops", &restart).success();
+    assert!(pods().split(' ').all(|pod| !before.contains(pod)));
+    let ended = lab.run("ops", "quorate ctl maintenance list --all --json");
+    let ended = ended.success();
+    assert!(ended.contains(r#""confirmation""#), "{ended}");
+    site.assert_pods(3);
 }
 
 /// Returns all output.

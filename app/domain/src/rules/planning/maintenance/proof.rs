@@ -83,6 +83,10 @@ pub fn release(maintenance: &mut Maintenance, how: &MaintenanceEnd, now: Timesta
         if how.confirm && member.restart != Some(RestartProof::NewProcess) {
             member.restart = Some(RestartProof::Confirmation);
         }
+        // A pod that unseals itself can stop and return between two reads.
+        if how.restarted && member.instance.is_none() {
+            member.restart.get_or_insert(RestartProof::Confirmation);
+        }
         if how.confirm && maintenance.request.expect == Expect::Reboot {
             member.reboot.get_or_insert(RebootProof::Confirmation);
         }

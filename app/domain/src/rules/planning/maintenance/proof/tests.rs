@@ -34,7 +34,8 @@ fn of_host(expect: Expect) -> Maintenance {
 }
 
 /// Whether a story is proof. Its first word is the grant, in the boot `1`. Commas separate the members of
-/// one machine. `end` is the return of the command, `end=ID` also gives a boot ID.
+/// one machine. `end` is the return of the command, `end=ID` also gives a boot ID, and with
+/// `restarted` the command has seen new processes.
 fn is_proof(expect: Expect, story: &str) -> bool {
     let mut maintenance = of_host(expect);
     let mut words = story.split(' ');
@@ -44,10 +45,11 @@ fn is_proof(expect: Expect, story: &str) -> bool {
         maintenance.members.push(member);
     }
     for word in words {
-        if word.starts_with("end") || word == "confirm" {
+        if word.starts_with("end") || word == "confirm" || word == "restarted" {
             let how = MaintenanceEnd {
                 confirm: word == "confirm",
                 force: false,
+                restarted: word == "restarted",
                 failed: false,
                 boot_id: word.strip_prefix("end=").map(str::to_owned),
             };
@@ -72,6 +74,8 @@ fn restart_is_proven_by_a_new_process() {
         "closed runs",
         "sealed closed sealed",
         "A confirm A",
+        "runs unknown runs restarted runs",
+        "A,runs restarted B,runs",
     ] {
         assert!(is_proof(Expect::Restart, story), "{story}");
     }
@@ -91,6 +95,7 @@ fn look_alikes_prove_no_restart() {
         ("unsealing", "sealed runs"),
         ("sealing and unsealing", "A sealed A"),
         ("one of two members", "A,A B,A"),
+        ("the restart of another process", "A restarted A"),
     ] {
         assert!(!is_proof(Expect::Restart, story), "{what}");
     }
@@ -118,6 +123,7 @@ fn reboot_is_proven_by_boot_id_or_later_outage() {
 #[test]
 fn look_alikes_prove_no_reboot() {
     for (what, story) in [
+        ("a reported restart", "runs restarted runs"),
         ("the restart by a package", "A closed B end B B"),
         ("that restart, still under way", "A end closed B B"),
         ("that restart, and a cut network", "A B end B away B"),
