@@ -232,6 +232,28 @@ fn scripts_for_laptops_need_no_linux() {
     assert!(checked > 5, "{checked} scripts");
 }
 
+/// systemd does not answer while it is upgraded. Functions stand in for it, with a restart that is still queued.
+#[test]
+fn failed_read_shows_no_new_process() {
+    let is_new = |invocation: &str, process: &str| {
+        let code = format!(
+            "{}
+            sleep() {{ :; }}
+            unit_property() {{
+              case $1 in Job) echo 7 ;; InvocationID) {invocation} ;; MainPID) {process} ;; esac
+            }}
+            keeps_running old",
+            include_str!("../src/systemd/service.sh")
+        );
+        let status = Command::new("sh").args(["-c", &code]).status();
+        status.unwrap().success()
+    };
+    assert!(is_new("echo new", "echo 42"));
+    assert!(!is_new("echo old", "echo 42"));
+    assert!(!is_new("false", "echo 42"));
+    assert!(!is_new("echo new", "false"));
+}
+
 fn rebuild() -> Action {
     Action::Rebuild {
         snapshot: None,

@@ -75,7 +75,8 @@ keeps_running() {
     pending=$(unit_property Job)
     invocation=$(unit_property InvocationID)
     process=$(unit_property MainPID)
-    if [ "$process" != 0 ] && [ "$invocation" != "$1" ]; then
+    # A failed read is empty, and proves nothing.
+    if [ "${process:-0}" != 0 ] && [ "${invocation:-$1}" != "$1" ]; then
       sleep 3
       [ "$(unit_property MainPID)" = "$process" ]
       return
