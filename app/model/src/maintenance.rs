@@ -232,6 +232,8 @@ pub enum RestartProof {
     NewProcess,
     /// Quorate observed that it did not run, and that it has started since.
     Absence,
+    /// The caller has seen a new process, and the backend reports no start time.
+    Report,
     Confirmation,
 }
 

@@ -72,7 +72,7 @@ fn unobserved_restart_of_automatic_pods_succeeds() {
     assert!(pods().split(' ').all(|pod| !before.contains(pod)));
     let ended = lab.run("ops", "quorate ctl maintenance list --all --json");
     let ended = ended.success();
-    assert!(ended.contains(r#""confirmation""#), "{ended}");
+    assert!(ended.contains(r#""report""#), "{ended}");
     site.assert_pods(3);
 }
 

@@ -85,7 +85,7 @@ pub fn release(maintenance: &mut Maintenance, how: &MaintenanceEnd, now: Timesta
         }
         // A pod that unseals itself can stop and return between two reads.
         if how.restarted && member.instance.is_none() {
-            member.restart.get_or_insert(RestartProof::Confirmation);
+            member.restart.get_or_insert(RestartProof::Report);
         }
         if how.confirm && maintenance.request.expect == Expect::Reboot {
             member.reboot.get_or_insert(RebootProof::Confirmation);
