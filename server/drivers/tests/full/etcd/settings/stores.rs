@@ -35,10 +35,14 @@ async fn assert_full_store_is_repaired(version: Version) {
     let cluster = etcd::start(with_small_quota(version)).await;
     let mut operator = Operator::new(connection(&cluster));
     operator.until_healthy().await;
+    // The stores differ by up to 1 MB. One must cause the warning, and all must be nearly as full.
     fill(&cluster, async |cluster, _| {
-        let status = cluster.status("n1").await.unwrap();
-        let size: u64 = status["dbSize"].as_str().unwrap().parse().unwrap();
-        size >= 6_500_000
+        let mut sizes: Vec<u64> = Vec::new();
+        for name in ["n1", "n2", "n3"] {
+            let status = cluster.status(name).await.unwrap();
+            sizes.push(status["dbSize"].as_str().unwrap().parse().unwrap());
+        }
+        sizes.iter().any(|size| *size >= 6_500_000) && sizes.iter().all(|size| *size >= 6_000_000)
     })
     .await;
     let warned = operator.first_issue(IssueCode::StoreNearlyFull).await;
