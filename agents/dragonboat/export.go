@@ -31,6 +31,10 @@ func (a *Agent) Export(ctx context.Context, group string, send func(protocol.Sna
 	attached := a.attached.Load()
 	shard, known := a.program.Shard(group)
 	state, running := a.replica(shard)
+	if known && (!running || state.info.Pending) {
+		a.poll() // The replica may have started, or applied its first entry, since the last poll.
+		state, running = a.replica(shard)
+	}
 	// Dragonboat panics if it exports a replica that has no membership yet.
 	if attached == nil || !known || !running || state.info.Pending {
 		return errors.New("its replica does not run, or has applied nothing yet")

@@ -1,7 +1,6 @@
 package integration
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -39,22 +38,6 @@ func (c *cluster) mustRun(output string, err error) {
 // download saves a snapshot of all groups of a host and returns its file.
 func (c *cluster) download(n int) string {
 	c.t.Helper()
-	var archive []byte
-	// The agent decides from its last poll, which may be a moment older than the test's own write.
-	c.eventually("the agent has seen that its replicas applied entries", func() bool {
-		archive = c.requestSnapshot(n)
-		return !bytes.Contains(archive, []byte("has applied nothing yet"))
-	})
-	file := filepath.Join(c.t.TempDir(), "snapshot")
-	if err := os.WriteFile(file, archive, 0o600); err != nil {
-		c.t.Fatal(err)
-	}
-	return file
-}
-
-// requestSnapshot returns the archive. If the export has failed, it ends with the reason.
-func (c *cluster) requestSnapshot(n int) []byte {
-	c.t.Helper()
 	request, err := http.NewRequest(http.MethodPost, c.hosts[n].origin()+protocol.Base+"/snapshot", strings.NewReader("{}"))
 	if err != nil {
 		c.t.Fatal(err)
@@ -66,10 +49,11 @@ func (c *cluster) requestSnapshot(n int) []byte {
 	}
 	defer func() { _ = response.Body.Close() }()
 	content, err := io.ReadAll(response.Body)
-	if err != nil || response.StatusCode != http.StatusOK {
+	file := filepath.Join(c.t.TempDir(), "snapshot")
+	if err := errors.Join(err, os.WriteFile(file, content, 0o600)); err != nil || response.StatusCode != http.StatusOK {
 		c.t.Fatalf("%s: %v", content, err)
 	}
-	return content
+	return file
 }
 
 // write makes one write through a host, and returns the count that the host has applied afterwards.
