@@ -115,7 +115,7 @@ pub struct MaintenanceEnd {
     pub confirm: bool,
     /// It ends at once, even if the members are not back. For administrators.
     pub force: bool,
-    /// The caller has seen a new process of each member. It counts only for those that report no start time.
+    /// The caller has seen a new process of each member. It counts only in a plan, for those that report no start time.
     pub restarted: bool,
     /// That of the host now.
     pub boot_id: Option<String>,

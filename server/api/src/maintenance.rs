@@ -125,8 +125,8 @@ pub struct EndMaintenanceRequest {
     /// End it at once, even if the members are not back. For administrators.
     #[serde(default)]
     pub force: bool,
-    /// The caller has seen a new process of each member. That proves the restart of those that report no start
-    /// time, and no reboot.
+    /// The caller has seen a new process of each member. In a plan, that proves the restart of those that report
+    /// no start time, and no reboot.
     #[serde(default)]
     pub restarted: bool,
     /// The boot ID of the host now. It proves the reboot if it differs from that of the request.

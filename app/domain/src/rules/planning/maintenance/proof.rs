@@ -83,8 +83,8 @@ pub fn release(maintenance: &mut Maintenance, how: &MaintenanceEnd, now: Timesta
         if how.confirm && member.restart != Some(RestartProof::NewProcess) {
             member.restart = Some(RestartProof::Confirmation);
         }
-        // A pod that unseals itself can stop and return between two reads.
-        if how.restarted && member.instance.is_none() {
+        // A pod that unseals itself can stop and return between two reads. Only the runner of a plan checks that.
+        if how.restarted && maintenance.plan.is_some() && member.instance.is_none() {
             member.restart.get_or_insert(RestartProof::Report);
         }
         if how.confirm && maintenance.request.expect == Expect::Reboot {

@@ -35,7 +35,7 @@ fn of_host(expect: Expect) -> Maintenance {
 
 /// Whether a story is proof. Its first word is the grant, in the boot `1`. Commas separate the members of
 /// one machine. `end` is the return of the command, `end=ID` also gives a boot ID, and with
-/// `restarted` the command has seen new processes.
+/// `restarted` the runner of a plan has seen new processes. `claimed` is that report without a plan.
 fn is_proof(expect: Expect, story: &str) -> bool {
     let mut maintenance = of_host(expect);
     let mut words = story.split(' ');
@@ -45,11 +45,14 @@ fn is_proof(expect: Expect, story: &str) -> bool {
         maintenance.members.push(member);
     }
     for word in words {
-        if word.starts_with("end") || word == "confirm" || word == "restarted" {
+        if word == "restarted" {
+            maintenance.plan = Some("plan".to_owned());
+        }
+        if word.starts_with("end") || matches!(word, "confirm" | "restarted" | "claimed") {
             let how = MaintenanceEnd {
                 confirm: word == "confirm",
                 force: false,
-                restarted: word == "restarted",
+                restarted: matches!(word, "restarted" | "claimed"),
                 failed: false,
                 boot_id: word.strip_prefix("end=").map(str::to_owned),
             };
@@ -96,6 +99,7 @@ fn look_alikes_prove_no_restart() {
         ("sealing and unsealing", "A sealed A"),
         ("one of two members", "A,A B,A"),
         ("the restart of another process", "A restarted A"),
+        ("a report outside of a plan", "runs claimed runs"),
     ] {
         assert!(!is_proof(Expect::Restart, story), "{what}");
     }
