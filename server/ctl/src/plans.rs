@@ -252,7 +252,7 @@ async fn request_or_run(
     args.print_preview(&preview, &outline, |_| outline.print());
     let mut job = Job::admit(client, &cluster, &goal, &preview, run).await?;
     let shell = job.shell().await;
-    job.check(&shell, &args.into()).await?;
+    job.check(client, &shell, &args.into()).await?;
     if let Some(exit) = args.decide(&outline)? {
         return Ok(exit);
     }
@@ -558,7 +558,7 @@ impl PlanDecisionArgs {
             json: self.read.json,
         };
         let shell = job.shell().await;
-        job.check(&shell, &consent).await?;
+        job.check(client, &shell, &consent).await?;
         if self.dry_run {
             return Ok(change::unchanged());
         }

@@ -7,6 +7,7 @@
 mod admission;
 pub mod boot;
 mod check;
+mod identity;
 pub mod inspect;
 mod pods;
 mod refill;

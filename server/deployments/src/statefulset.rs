@@ -47,6 +47,12 @@ pub fn bind_former_volume(task: &MachineTask, target: &Target<'_>, set: &Statefu
     script_calling("bind_former_volume", task, target, set)
 }
 
+/// Prints the last index of the Raft log in the pod of `task`, as its last line. A sealed pod shows none.
+#[must_use]
+pub fn print_last_index(task: &MachineTask, target: &Target<'_>, set: &StatefulSet) -> Script {
+    script_calling(r#"in_pod "$POD" print_last_index"#, task, target, set)
+}
+
 fn script_calling(
     function: &'static str,
     task: &MachineTask,

@@ -113,7 +113,7 @@ impl RecoveryArgs {
         if run.run && (args.dry_run || !outline.is_refused()) {
             let mut admitted = Job::admit(client, &cluster, &typed, &preview, run).await?;
             let shell = admitted.shell().await;
-            admitted.check(&shell, &args.into()).await?;
+            admitted.check(client, &shell, &args.into()).await?;
             job = Some((admitted, shell));
         }
         // The preview for a healthy cluster contains a refusal, and is its runbook.

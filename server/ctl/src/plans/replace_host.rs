@@ -100,7 +100,7 @@ impl HostReplacement<'_> {
                     "a pod has no machine to replace. Run: quorate ctl replace CLUSTER POD --run",
                 ));
             }
-            job.check(&shell, &args.into()).await?;
+            job.check(client, &shell, &args.into()).await?;
         }
         let worst = outlines.iter().max_by_key(|outline| outline.is_refused());
         let decided = worst

@@ -5,7 +5,7 @@ use std::{
     io::{self, IsTerminal as _},
 };
 
-use quorate_api::DeploymentResponse;
+use quorate_api::{DeploymentResponse, client::ApiClient};
 use quorate_deployments::{Script, Target, script};
 use quorate_model::{
     CommandTemplates, Deployment, Installation, JoinMethod, MachineAction, MachineTask,
@@ -73,7 +73,12 @@ impl From<HostError> for CtlError {
 
 impl Job {
     /// Inspects the hosts, and checks each remaining task there. It changes nothing. A dry run prints the scripts.
-    pub async fn check(&mut self, shell: &Shell, consent: &Consent) -> Result<(), CtlError> {
+    pub async fn check(
+        &mut self,
+        client: &ApiClient,
+        shell: &Shell,
+        consent: &Consent,
+    ) -> Result<(), CtlError> {
         self.consent = *consent;
         if let Deployment::Custom(templates) = &self.deployment.deployment
             && (self.admitted.tasks().next().is_some() || self.refill.is_some())
@@ -81,6 +86,7 @@ impl Job {
             confirm_templates(templates, consent)?;
         }
         self.check_hosts(shell).await?;
+        self.state.has_proven_pods = self.prove_pods(client, shell).await?;
         self.check_refill(shell).await
     }
 

@@ -46,6 +46,8 @@ pub struct RunState {
     pub sent: BTreeSet<usize>,
     /// What the checks have warned of.
     pub warnings: BTreeSet<String>,
+    /// The pods in the context of kubectl are those that Quorate watches.
+    pub has_proven_pods: bool,
     /// The joins that the runner has not completed itself, and has looked at since.
     examined: BTreeSet<usize>,
     /// The last task that it has carried out, and whether that member needs unseal keys.
@@ -440,7 +442,8 @@ impl Job {
             let end = EndMaintenanceRequest {
                 // A built-in script succeeds only with a new process. A custom command may have done nothing.
                 restarted: task.action == Action::Restart
-                    && self.deployment.deployment.is_built_in(),
+                    && self.deployment.deployment.is_built_in()
+                    && (self.state.has_proven_pods || !self.has_pods()),
                 boot_id,
                 ..Default::default()
             };

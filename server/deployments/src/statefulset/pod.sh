@@ -46,6 +46,10 @@ print_identity() {
   fi
 }
 
+print_last_index() {
+  "$PROGRAM" status -format=json | sed -n 's/.*"raft_committed_index": *\([0-9]*\).*/\1/p'
+}
+
 check_data() {
   [ -w "$DATA_DIR" ] || fail "The member cannot write to $DATA_DIR. $REMEDY"
   for entry in "$DATA_DIR"/*/"$DATABASE"; do

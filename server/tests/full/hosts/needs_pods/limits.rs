@@ -59,6 +59,57 @@ fn pods_of_another_cluster_are_refused() {
     });
 }
 
+const INSTALL_STAGING: &str = r#"helm install openbao /opt/lab/kubernetes/openbao --namespace staging --create-namespace --set automatic=true,server.ha.replicas=1 &&
+kubectl --namespace openbao get secret openbao --output yaml | sed '/^  namespace:/d; /^  uid:/d; /^  resourceVersion:/d' |
+  kubectl --namespace staging create --validate=false --filename -"#;
+
+const RESTORE_INTO_STAGING: &str = r#"bao operator raft snapshot save -address "$(lab-client address bao)" copy.snap &&
+kubectl --namespace staging exec --stdin openbao-0 -- sh -c 'cat >/tmp/copy.snap
+  BAO_TOKEN=$(sed -n "s/^Initial Root Token: //p" /tmp/keys) bao operator raft snapshot restore -tls-skip-verify -force /tmp/copy.snap' <copy.snap"#;
+
+/// With the names of the pods as IDs, such a copy has the same cluster ID and the same members.
+#[test]
+fn pods_of_a_restored_copy_are_refused() {
+    let lab = Lab::start(&["pods-auto"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    let staging = "kubectl --namespace staging";
+    let await_pod = |pod| lab.until(&format!("{staging} wait --for condition=Ready pod/{pod}"));
+    lab.run("ops", INSTALL_STAGING).success();
+    lab.until(&format!(
+        "{staging} exec openbao-0 -- sh -c 'bao operator init -tls-skip-verify >/tmp/keys'"
+    ));
+    await_pod("openbao-0");
+    let id = "exec openbao-0 -- bao status -tls-skip-verify | grep 'Cluster ID'";
+    lab.until(RESTORE_INTO_STAGING);
+    // A process keeps the cluster ID that it has read first.
+    let grow =
+        format!("{staging} delete pod openbao-0 && {staging} scale sts/openbao --replicas 3");
+    lab.run("ops", &grow).success();
+    await_pod("openbao-2");
+    assert_eq!(
+        lab.run("ops", &format!("{staging} {id}")).success(),
+        lab.kubectl(id)
+    );
+
+    let list = "kubectl get pods --all-namespaces --selector component=server --output 'jsonpath={..metadata.uid}'";
+    let pods = || lab.run("ops", list).success();
+    let before = pods();
+    for job in [
+        "restart bao",
+        "replace bao openbao-2",
+        "resize bao --voters 5",
+    ] {
+        let refused = lab.run("ops", &format!("{OTHER_CONTEXT} {}", one_command(job)));
+        assert!(
+            refused.code == Some(3) && refused.stdout.contains("a copy of the cluster"),
+            "{refused:?}"
+        );
+    }
+    assert_eq!(pods(), before);
+    assert_eq!(site.json("plans")["items"].as_array().unwrap().len(), 0);
+    site.assert_pods(3);
+}
+
 #[test]
 fn plans_follow_a_scaling_by_helm() {
     let lab = Lab::start(&["pods-auto"]);
