@@ -1,6 +1,6 @@
 //! Whether the pods in the context of kubectl are those that Quorate watches.
 //!
-//! Scripts check the IDs, but a restored copy can have the same ones. Its Raft log almost never has the same length.
+//! Scripts check the IDs, but a restored or cloned copy can have the same ones. Its Raft log almost never has the same length.
 
 use std::time::{Duration, Instant};
 
@@ -35,6 +35,26 @@ impl MemberLog {
     }
 }
 
+#[derive(Debug, PartialEq, Eq)]
+enum Comparison {
+    Same,
+    Different,
+    /// A later reading may still reach the pod's index.
+    Undecided,
+}
+
+/// A log that replicates only grows, so the index that a pod has `shown` lies between the readings `before` and `after`.
+/// `waited` is the time from the pod's response to the request for `after`.
+fn compare(before: &MemberLog, shown: u64, after: &MemberLog, waited: Duration) -> Comparison {
+    if (before.last_index..=after.last_index).contains(&shown) {
+        Comparison::Same
+    } else if waited > after.age + SETTLED_AFTER {
+        Comparison::Different
+    } else {
+        Comparison::Undecided
+    }
+}
+
 impl Job {
     /// One pod decides. False if none can be compared, for example without a leader. Fails if they belong to another cluster.
     pub(super) async fn prove_pods(
@@ -53,12 +73,9 @@ impl Job {
                 return Ok(true);
             }
         }
-        let identity = task.identity.as_ref();
-        if identity.is_none_or(|identity| identity.member_ids.is_empty()) {
-            output::print_error(
-                "  warning: A restored copy of this cluster would pass all checks. Make sure that the context is the right one.",
-            );
-        }
+        output::print_error(
+            "  warning: Quorate cannot tell these pods from a copy of the cluster. Make sure that the context is the right one.",
+        );
         Ok(false)
     }
 
@@ -91,7 +108,7 @@ impl Job {
         printed.stdout.lines().next_back()?.parse().ok()
     }
 
-    /// Whether `shown`, which the pod has just printed, lies between two readings of Quorate. False without a second one.
+    /// Reads until it can judge `shown`, which the pod has just printed. False if no reading is recent enough.
     async fn is_same_log(
         &self,
         client: &ApiClient,
@@ -104,18 +121,52 @@ impl Job {
             let waited = shown_at.elapsed();
             let logs = self.member_logs(client, set).await?;
             if let Some(after) = logs.iter().find(|log| log.pod == before.pod) {
-                if (before.last_index..=after.last_index).contains(&shown) {
-                    return Ok(true);
-                }
-                if waited > after.age + SETTLED_AFTER {
-                    return Err(refused(format!(
-                        "{} in this context has the last index {shown}, but Quorate reads {} from it. It probably belongs to a copy of the cluster. Select the right context: kubectl config use-context NAME",
-                        after.pod, after.last_index
-                    )));
+                match compare(before, shown, after, waited) {
+                    Comparison::Same => return Ok(true),
+                    Comparison::Undecided => {}
+                    Comparison::Different => {
+                        return Err(refused(format!(
+                            "{} in this context has the last index {shown}, but Quorate reads {} from it. It probably belongs to a copy of the cluster. Select the right context: kubectl config use-context NAME",
+                            after.pod, after.last_index
+                        )));
+                    }
                 }
             }
             tokio::time::sleep(READ_EVERY).await;
         }
         Ok(false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{
+        Comparison::{Different, Same, Undecided},
+        *,
+    };
+
+    fn reading(last_index: u64, age_seconds: u64) -> MemberLog {
+        MemberLog {
+            pod: "openbao-0".into(),
+            last_index,
+            age: Duration::from_secs(age_seconds),
+        }
+    }
+
+    #[test]
+    fn only_a_later_reading_tells_a_copy() {
+        let before = reading(100, 1);
+        for (case, shown, after, waited, expected) in [
+            ("an idle cluster", 100, reading(100, 1), 0, Same),
+            ("writes in between", 105, reading(110, 1), 0, Same),
+            ("no poll since", 105, reading(100, 1), 0, Undecided),
+            ("a slow poll", 105, reading(102, 1), 6, Undecided),
+            ("an old reading", 105, reading(100, 9), 10, Undecided),
+            ("a copy that is behind", 99, reading(110, 1), 7, Different),
+            ("a copy that is ahead", 111, reading(110, 1), 7, Different),
+        ] {
+            let waited = Duration::from_secs(waited);
+            assert_eq!(compare(&before, shown, &after, waited), expected, "{case}");
+        }
     }
 }

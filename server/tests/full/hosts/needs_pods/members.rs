@@ -1,6 +1,6 @@
 //! Restarts and changes of members in a StatefulSet, each with one command.
 
-use super::pods::{HELM_UPGRADE, PODS};
+use super::pods::{HELM_UPGRADE, PODS, UNPROVEN_PODS};
 use crate::hosts::{
     lab::Lab,
     site::{Site, one_command},
@@ -49,8 +49,10 @@ fn automatic_pods_are_upgraded_restarted_and_replaced() {
 }
 
 /// Puts a kubectl first in the path that freezes Quorate until a deleted pod is unsealed again.
-const HIDE_RESTARTS: &str = r#"mkdir bin; cat >bin/kubectl <<'END'
+/// With `HIDE_INDEX`, no pod shows the index of its log.
+const HIDE_RESTARTS: &str = r#"mkdir -p bin; cat >bin/kubectl <<'END'
 #!/bin/sh
+case "$*" in *print_last_index) [ -z "$HIDE_INDEX" ] || exit 1 ;; esac
 pod=$(echo "$*" | sed -n 's/.* delete pod \(openbao-[0-9]\) .*/\1/p')
 [ -n "$pod" ] || exec /usr/local/bin/kubectl "$@"
 sudo systemctl kill --signal STOP quorate
@@ -62,7 +64,7 @@ chmod +x bin/kubectl; PATH=~/bin:$PATH"#;
 
 /// By default, OpenBao reports no start time, and such a pod is away for only about a second.
 #[test]
-fn unobserved_restart_of_automatic_pods_succeeds() {
+fn unobserved_restart_counts_only_for_proven_pods() {
     let lab = Lab::start(&["pods-auto"]);
     let mut site = Site::of(&lab, ["bao"]);
     let pods = || lab.field("pods", ".items[*].metadata.uid");
@@ -70,10 +72,18 @@ fn unobserved_restart_of_automatic_pods_succeeds() {
     let restart = format!("{HIDE_RESTARTS}; {}", one_command("restart bao"));
     lab.run("ops", &restart).success();
     assert!(pods().split(' ').all(|pod| !before.contains(pod)));
-    let ended = lab.run("ops", "quorate ctl maintenance list --all --json");
-    let ended = ended.success();
-    assert!(ended.contains(r#""report""#), "{ended}");
+    let reports = || {
+        let all = lab.ctl("maintenance list --all --json").success();
+        all.matches(r#""report""#).count()
+    };
+    let reported = reports();
+    assert!(reported > 0);
     site.assert_pods(3);
+
+    let mut runner = lab.spawn("ops", &format!("export HIDE_INDEX=yes; {restart}"));
+    runner.wait_for(UNPROVEN_PODS);
+    runner.wait_for("has not restarted yet");
+    assert_eq!(reports(), reported);
 }
 
 /// Returns all output.
@@ -134,7 +144,8 @@ fn vault_replaces_a_crashing_pod() {
     lab.kubectl(&format!("exec openbao-1 -- sh -c '{damage}'"));
     lab.until("kubectl --namespace openbao get pod openbao-1 | grep CrashLoopBackOff");
     site.await_loss(1);
-    site.run("replace vault openbao-1");
+    let output = site.run("replace vault openbao-1");
+    assert!(!output.contains(UNPROVEN_PODS), "{output}");
     assert_eq!(
         lab.kubectl("exec openbao-1 -- sh -c 'cat /openbao/data/.quorate/*/former/vault.db'"),
         "damaged\n"

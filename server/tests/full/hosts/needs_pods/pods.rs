@@ -17,6 +17,9 @@ pub const PODS: [&str; 5] = [
 pub const HELM_UPGRADE: &str =
     "helm upgrade --namespace openbao openbao /opt/lab/kubernetes/openbao --reuse-values";
 
+/// The runner's warning if it cannot compare the log of any pod.
+pub const UNPROVEN_PODS: &str = "cannot tell these pods from a copy";
+
 /// The rest of the first line that has `start`.
 #[track_caller]
 pub fn advice_after<'a>(output: &'a str, start: &str) -> &'a str {

@@ -1,6 +1,6 @@
 //! Lost volumes and restored snapshots in a StatefulSet.
 
-use super::pods::{HELM_UPGRADE, PODS, advice_after};
+use super::pods::{HELM_UPGRADE, PODS, UNPROVEN_PODS, advice_after};
 use crate::hosts::{
     lab::Lab,
     site::{Site, one_command},
@@ -21,7 +21,8 @@ fn restores_and_recovers_from_each_pod(row: &str) {
             let mut lost = PODS[..3].to_vec();
             lost.retain(|pod| pod != survivor);
             site.lose_volumes(&lost);
-            site.run_documented("two volumes lost");
+            let output = site.run_documented("two volumes lost");
+            assert!(output.contains(UNPROVEN_PODS), "{output}");
         });
         site.assert_pods(3);
         assert_eq!(pod(), before, "the survivor was deleted");
