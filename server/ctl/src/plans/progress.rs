@@ -227,16 +227,28 @@ async fn claim_and_restart(
             digest: None,
         };
         waiter.post(&PausePlan { id: id.to_owned() }, &body).await?;
-    } else if let Some(id) = step.maintenance.clone()
+    } else {
+        explain_missing_proof(waiter, &plan, step).await?;
+    }
+    Ok(Some(position))
+}
+
+/// Says how to go on if Quorate has not seen the restart of `step`, the current one.
+pub async fn explain_missing_proof(
+    waiter: &mut Waiter<'_>,
+    plan: &PlanResponse,
+    step: &PlanStepResponse,
+) -> Result<(), CtlError> {
+    if let Some(id) = step.maintenance.clone()
         && waiter.get(&GetMaintenance { id }).await?.lacks_proof()
     {
         output::print_error(format!(
             "quorate: waiting for the proof of the {}; if Quorate has missed it, run: {}",
             cell(&plan.expected()),
-            confirm_command(&plan)
+            confirm_command(plan)
         ));
     }
-    Ok(Some(position))
+    Ok(())
 }
 
 /// Runs the command for one step. Returns its failure, unless it only lost its connection to a member that restarted.

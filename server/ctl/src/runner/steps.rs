@@ -28,7 +28,7 @@ use super::{
     unseal,
     words::describe,
 };
-use crate::{error::CtlError, output, wait::Waiter};
+use crate::{error::CtlError, output, plans::progress::explain_missing_proof, wait::Waiter};
 
 /// After a refusal or a lost connection.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
@@ -576,6 +576,9 @@ impl Job {
             return Err(failed(text));
         }
         waiter.report(&text);
+        if let Some(turn) = done {
+            explain_missing_proof(waiter, turn.plan, turn.step).await?;
+        }
         self.state.last.take_if(|_| done.is_none());
         Ok(())
     }

@@ -1,6 +1,8 @@
 //! Restarts and changes of members in a StatefulSet, each with one command.
 
-use super::pods::{HELM_UPGRADE, PODS, UNPROVEN_PODS};
+use quorate_test_base::wait;
+
+use super::pods::{HELM_UPGRADE, PODS, UNPROVEN_PODS, advice_after};
 use crate::hosts::{
     lab::Lab,
     site::{Site, one_command},
@@ -82,8 +84,18 @@ fn unobserved_restart_counts_only_for_proven_pods() {
 
     let mut runner = lab.spawn("ops", &format!("export HIDE_INDEX=yes; {restart}"));
     runner.wait_for(UNPROVEN_PODS);
-    runner.wait_for("has not restarted yet");
+    let advice = "if Quorate has missed it, run: ";
+    runner.wait_for(advice);
     assert_eq!(reports(), reported);
+    let output = runner.output();
+    drop(runner);
+    let confirm = advice_after(&output, advice);
+    site.paste("ops", confirm);
+    let id = site.json("plans")["items"][0]["id"].clone();
+    let step: usize = confirm.rsplit(' ').next().unwrap().parse().unwrap();
+    wait::blocking_until(confirm, wait::seconds(120).every_ms(1_000), || {
+        site.json(&format!("plan show {id}"))["steps"][step - 1]["state"] == "done"
+    });
 }
 
 /// Returns all output.
