@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_limits::OpenFiles;
 use quorate_model::AccessRole;
 use quorate_test_console::console::client;
 use serde_json::json;
@@ -41,6 +42,12 @@ async fn silent(program: &Program, number: usize) -> TcpStream {
 
 /// Returns how long a sign-in and a change take next to `count` idle connections.
 async fn work_next_to_idle_connections(count: usize) -> Duration {
+    // This raises the test's own limit, which is 1,024 after a usual login.
+    let OpenFiles(allowed) = OpenFiles::allowed();
+    assert!(
+        allowed > u64::try_from(count).unwrap(),
+        "the hard limit of open files must be above {count}"
+    );
     let site = Site::new("");
     let token = site.account(ADMIN, AccessRole::Admin).await;
     let program = site.start("ulimit -n 1024").await;
