@@ -188,7 +188,7 @@ impl<M: Machines> Site<M> {
         spare.address
     }
 
-    /// Kills a member, and waits until the receiver is notified of it.
+    /// Kills a member, and waits until the receiver is notified of it and the groups that it led have new leaders.
     pub async fn kill(&mut self, name: &str) {
         let view = self.get("/clusters/real").await;
         let mut members = view["members"].as_array().into_iter().flatten();
@@ -208,6 +208,16 @@ impl<M: Machines> Site<M> {
                 .then_some(())
         })
         .await;
+        if view["classes"].is_object() {
+            let all_have_leaders = |view: &Value| {
+                ["no_quorum", "leader_disputed", "no_leader", "unknown"]
+                    .iter()
+                    .all(|class| view["classes"][class] == 0)
+            };
+            self.program
+                .wait_for_view("real", "each group has a leader", all_have_leaders)
+                .await;
+        }
     }
 
     pub async fn get(&self, path: &str) -> Value {
