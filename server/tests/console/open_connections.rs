@@ -44,9 +44,10 @@ async fn silent(program: &Program, number: usize) -> TcpStream {
 async fn work_next_to_idle_connections(count: usize) -> Duration {
     // This raises the test's own limit, which is 1,024 after a usual login.
     let OpenFiles(allowed) = OpenFiles::allowed();
+    let needed = u64::try_from(count).unwrap() + 100;
     assert!(
-        allowed > u64::try_from(count).unwrap(),
-        "the hard limit of open files must be above {count}"
+        allowed >= needed,
+        "the hard limit of open files must be at least {needed}"
     );
     let site = Site::new("");
     let token = site.account(ADMIN, AccessRole::Admin).await;
