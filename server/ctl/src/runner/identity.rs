@@ -56,6 +56,11 @@ fn compare(before: &MemberLog, shown: u64, after: &MemberLog, waited: Duration) 
 }
 
 impl Job {
+    /// The tasks run in pods, and nothing shows that they are those that Quorate watches.
+    pub(super) const fn may_be_a_copy(&self) -> bool {
+        self.has_pods() && !self.state.has_proven_pods
+    }
+
     /// One pod decides. False if none can be compared, for example without a leader. Fails if they belong to another cluster.
     pub(super) async fn prove_pods(
         &self,
@@ -74,7 +79,7 @@ impl Job {
             }
         }
         output::print_error(
-            "  warning: Quorate cannot tell these pods from a copy of the cluster. Make sure that the context is the right one.",
+            "  warning: no pod's Raft log can be compared with what Quorate reads, so these may be the pods of a copy of the cluster. Make sure that the context is the right one.",
         );
         Ok(false)
     }

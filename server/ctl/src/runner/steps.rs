@@ -443,7 +443,7 @@ impl Job {
                 // A built-in script succeeds only with a new process. A custom command may have done nothing.
                 restarted: task.action == Action::Restart
                     && self.deployment.deployment.is_built_in()
-                    && (self.state.has_proven_pods || !self.has_pods()),
+                    && !self.may_be_a_copy(),
                 boot_id,
                 ..Default::default()
             };
@@ -577,6 +577,11 @@ impl Job {
         }
         waiter.report(&text);
         if let Some(turn) = done {
+            if self.may_be_a_copy() {
+                output::print_error(
+                    "  warning: if the context is that of a copy, nothing has happened in this cluster. Check the context before you confirm a step.",
+                );
+            }
             explain_missing_proof(waiter, turn.plan, turn.step).await?;
         }
         self.state.last.take_if(|_| done.is_none());

@@ -89,6 +89,8 @@ fn unobserved_restart_counts_only_for_proven_pods() {
     assert_eq!(reports(), reported);
     let output = runner.output();
     drop(runner);
+    let (before_advice, _) = output.split_once(advice).unwrap();
+    assert!(before_advice.contains("Check the context"), "{output}");
     let confirm = advice_after(&output, advice);
     site.paste("ops", confirm);
     let id = site.json("plans")["items"][0]["id"].clone();

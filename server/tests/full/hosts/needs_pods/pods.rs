@@ -18,7 +18,7 @@ pub const HELM_UPGRADE: &str =
     "helm upgrade --namespace openbao openbao /opt/lab/kubernetes/openbao --reuse-values";
 
 /// The runner's warning if it cannot compare the log of any pod.
-pub const UNPROVEN_PODS: &str = "cannot tell these pods from a copy";
+pub const UNPROVEN_PODS: &str = "these may be the pods of a copy";
 
 /// The rest of the first line that has `start`.
 #[track_caller]
