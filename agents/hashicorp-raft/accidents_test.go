@@ -19,7 +19,7 @@ import (
 func TestAccident_06_never_adds_absent_voter_to_one(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c := newCluster(t, 1)
+	c := newCluster(t, 1, withShortTimeout)
 	_, err := c.requestChange(protocol.AddLearner, "b", "http://127.0.0.1:1")
 	if codeOf(err) != "newcomer-silent" {
 		t.Fatal(err)
@@ -75,7 +75,12 @@ func TestAccident_08_refuses_to_demote_or_remove_leader(t *testing.T) {
 
 func TestAccident_09_refuses_transfer_to_learner(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
+	// The followers elect the next leader. Until then, pre-vote keeps them from deposing the first.
+	c := newCluster(t, 3, func(o *node.Options) {
+		if !o.Bootstrap {
+			withShortTimeout(o)
+		}
+	})
 	c.start("d")
 	c.add("d")
 	leader := c.leader()
@@ -140,11 +145,11 @@ func TestAccident_12_watched_transport_keeps_pre_vote(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	// With a wrapper that hides pre-vote, a node that reconnects deposes the leader.
-	withoutPreVote := newCluster(t, 3, func(o *node.Options) { o.HidePreVote = true })
+	withoutPreVote := newCluster(t, 3, withShortTimeout, func(o *node.Options) { o.HidePreVote = true })
 	if candidacies, followed := withoutPreVote.reconnect(2); candidacies < 2 || followed < candidacies {
 		t.Fatalf("nothing was staged: %d terms while it was cut off, %d in all", candidacies, followed)
 	}
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, withShortTimeout)
 	var candidacies, followed uint64
 	// On a busy machine the others may hold an unrelated election in the meantime.
 	for range 5 {
@@ -246,7 +251,7 @@ func (c *cluster) only() string {
 
 func TestAccident_39_reports_lost_response_as_unknown(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, withShortTimeout)
 	c.start("d")
 	c.add("d")
 	leader := c.leader()

@@ -24,14 +24,14 @@ import (
 // p99 in microseconds.
 func BenchmarkProposal(b *testing.B) {
 	b.Run("bare", func(b *testing.B) {
-		c := newCluster(b, 3)
+		c := newCluster(b, 3, withShortTimeout)
 		// The cluster is set up by agents and then restarted without them.
 		bareAgain(c)
 		propose(b, c)
 	})
-	b.Run("watched", func(b *testing.B) { propose(b, newCluster(b, 3)) })
+	b.Run("watched", func(b *testing.B) { propose(b, newCluster(b, 3, withShortTimeout)) })
 	b.Run("watched-and-polled", func(b *testing.B) {
-		c := newCluster(b, 3)
+		c := newCluster(b, 3, withShortTimeout)
 		end := pollRepeatedly(b, c)
 		defer end()
 		propose(b, c)
@@ -95,7 +95,7 @@ func pollRepeatedly(b *testing.B, c *cluster) func() {
 
 // BenchmarkView measures one view of a leader of three, from memory, without HTTP.
 func BenchmarkView(b *testing.B) {
-	c := newCluster(b, 3)
+	c := newCluster(b, 3, withShortTimeout)
 	leader := c.nodes[c.leader()].Agent
 	b.ReportAllocs()
 	for b.Loop() {
@@ -118,7 +118,7 @@ func BenchmarkWatchedApply(b *testing.B) {
 func BenchmarkManyWrites(b *testing.B) {
 	for _, bare := range []bool{true, false} {
 		b.Run(map[bool]string{true: "bare", false: "watched"}[bare], func(b *testing.B) {
-			c := newCluster(b, 3)
+			c := newCluster(b, 3, withShortTimeout)
 			if bare {
 				bareAgain(c)
 			}

@@ -5,18 +5,17 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"unpublished.invalid/quorate/agents/go/protocol"
 	"unpublished.invalid/quorate/agents/hashicorp-raft/example/command"
 	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/internal/testnode"
 )
 
 type nodeOptions = node.Options
@@ -24,9 +23,8 @@ type nodeOptions = node.Options
 const (
 	token     = "a-token-for-tests"
 	readToken = "a-token-to-look"
-	// timeout of heartbeats and elections: short, but long enough for a busy machine.
-	timeout = time.Second
-	longest = 60 * time.Second
+	firstPort = 30000
+	longest   = 60 * time.Second
 )
 
 // TestMain lets the test binary also run as a node, so that tests can stop its process.
@@ -65,7 +63,8 @@ type cluster struct {
 	peer         protocol.Peer
 }
 
-// newCluster starts voters a, b, c … and joins them through their agents.
+// newCluster starts voters a, b, c … and joins them through their agents. No node times out,
+// unless it is started [withShortTimeout].
 func newCluster(t testing.TB, voters int, change ...func(*node.Options)) *cluster {
 	t.Helper()
 	c := &cluster{
@@ -93,42 +92,14 @@ func newCluster(t testing.TB, voters int, change ...func(*node.Options)) *cluste
 	return c
 }
 
-// nextPort depends on the process. These tests use no port twice, because Raft does not
-// distinguish a node of another cluster from one of its own.
-var nextPort = func() *atomic.Int64 {
-	var next atomic.Int64
-	next.Store(2 * int64(os.Getpid()))
-	return &next
-}()
-
-// freePort returns a port whose successor is free too, above the ports of the repository's other
-// tests and below the range that the system assigns.
-func freePort(t testing.TB) string {
-	t.Helper()
-	for range 650 {
-		port := 30000 + nextPort.Add(2)%1300
-		if isFree(port) && isFree(port+1) {
-			return fmt.Sprintf("127.0.0.1:%d", port)
-		}
-	}
-	t.Fatal("no two free ports in a row")
-	return ""
-}
-
-func isFree(port int64) bool {
-	listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-	if err != nil {
-		return false
-	}
-	return listener.Close() == nil
-}
+func withShortTimeout(o *node.Options) { o.Timeout = testnode.ShortTimeout }
 
 // start starts a new node that belongs to no cluster yet.
 func (c *cluster) start(id string, change ...func(*node.Options)) *node.Node {
 	c.t.Helper()
 	options := node.Options{
-		ID: id, ClusterID: "c1", Dir: filepath.Join(c.dir, id), Raft: freePort(c.t),
-		Token: token, ReadToken: readToken, Timeout: timeout,
+		ID: id, ClusterID: "c1", Dir: filepath.Join(c.dir, id), Raft: testnode.FreeAddress(c.t, firstPort),
+		Token: token, ReadToken: readToken, Timeout: testnode.LongTimeout,
 	}
 	for _, each := range change {
 		each(&options)
@@ -138,6 +109,9 @@ func (c *cluster) start(id string, change ...func(*node.Options)) *node.Node {
 		c.t.Fatal(err)
 	}
 	c.nodes[id], c.startOptions[id] = running, options
+	if options.Bootstrap {
+		testnode.StartElection(c.t, running.Raft)
+	}
 	return running
 }
 
@@ -162,6 +136,9 @@ func (c *cluster) restart(id string, change ...func(*node.Options)) *node.Node {
 		return err == nil
 	})
 	c.nodes[id] = running
+	if len(c.nodes) == 1 {
+		testnode.StartElection(c.t, running.Raft)
+	}
 	return running
 }
 

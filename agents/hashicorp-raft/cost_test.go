@@ -24,6 +24,7 @@ import (
 	"unpublished.invalid/quorate/agents/go/cost"
 	"unpublished.invalid/quorate/agents/go/protocol"
 	agent "unpublished.invalid/quorate/agents/hashicorp-raft"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/internal/testnode"
 )
 
 // BenchmarkAgentCost measures a program of three nodes that syncs every write to disk: without the
@@ -57,8 +58,8 @@ type measuredNodes struct {
 func newMeasuredNodes(b *testing.B, watched bool) *measuredNodes {
 	dir, members, listen := b.TempDir(), []string{}, map[string]string{}
 	for _, id := range []string{"a", "b", "c"} {
-		members = append(members, id+"="+freePort(b))
-		listen[id] = freePort(b)
+		members = append(members, id+"="+testnode.FreeAddress(b, firstPort))
+		listen[id] = testnode.FreeAddress(b, firstPort)
 	}
 	c := &measuredNodes{pids: map[string]int{}}
 	for id, at := range listen {

@@ -62,7 +62,7 @@ func (l *listener) received(parts ...string) bool {
 func TestSendsObservationsAsEvents(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, withShortTimeout)
 	leader, lost := c.leader(), c.follower()
 	var other string
 	for id := range c.nodes {

@@ -162,7 +162,7 @@ func TestAllowsOnlySnapshotWithoutQuorum(t *testing.T) {
 func TestReportsDeadCore(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, withShortTimeout)
 	frozen := c.follower()
 	// A blocked state machine stops the main loop once its queue is full.
 	c.nodes[frozen].Set(node.Faults{FreezeApply: true})
@@ -192,7 +192,7 @@ func TestReportsDeadCore(t *testing.T) {
 func TestHangingLeaderDoesNotClaimLeadership(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	c := newCluster(t, 3)
+	c := newCluster(t, 3, withShortTimeout)
 	leader := c.leader()
 	c.nodes[leader].Set(node.Faults{FreezeApply: true})
 	go c.nodes[leader].Load(5000)

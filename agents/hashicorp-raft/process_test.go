@@ -19,6 +19,7 @@ import (
 
 	"unpublished.invalid/quorate/agents/go/protocol"
 	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/internal/testnode"
 )
 
 // process is a node in its own process, which can be stopped, frozen and killed.
@@ -67,10 +68,10 @@ func newProcesses(t testing.TB, voters int) *processes {
 
 func (p *processes) start(id string, more ...string) {
 	p.t.Helper()
-	address := freePort(p.t)
+	address := testnode.FreeAddress(p.t, firstPort)
 	arguments := append([]string{
 		"serve", "-id", id, "-dir", filepath.Join(p.dir, id), "-raft", address,
-		"-token-file", filepath.Join(p.dir, "token"), "-timeout", timeout.String(), "-with-parent",
+		"-token-file", filepath.Join(p.dir, "token"), "-timeout", testnode.ShortTimeout.String(), "-with-parent",
 	}, more...)
 	command := exec.Command(os.Args[0], arguments...)
 	command.Env = append(os.Environ(), "QUORATE_TEST_NODE=1")

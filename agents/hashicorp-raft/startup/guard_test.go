@@ -29,8 +29,8 @@ func TestGuardServesRedirectsOrRefuses(t *testing.T) {
 		return known && follower.Starting.Report().Phase == startup.Ready
 	})
 	stay := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	read := func(from *node.Node, level string) (int, string, string) {
-		response, err := stay.Get(from.Origin + "/kv/k?level=" + level)
+	get := func(url string) (int, string, string) {
+		response, err := stay.Get(url)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,25 +41,31 @@ func TestGuardServesRedirectsOrRefuses(t *testing.T) {
 		}
 		return response.StatusCode, string(body), response.Header.Get("Location")
 	}
+	mustServe := func(url string) (body string) {
+		s.mustRead(url, func() error {
+			var status int
+			if status, body, _ = get(url); status != 200 {
+				return fmt.Errorf("%d %s", status, body)
+			}
+			return nil
+		})
+		return body
+	}
 	for _, level := range []string{"stale", "bounded", "linearizable"} {
-		if status, body, _ := read(follower, level); status != 200 || body != "v" {
-			t.Errorf("%s from a follower: %d %s", level, status, body)
+		if body := mustServe(follower.Origin + "/kv/k?level=" + level); body != "v" {
+			t.Errorf("%s from a follower: %s", level, body)
 		}
 	}
 	for _, level := range []string{"leader", "verified"} {
-		status, _, to := read(follower, level)
-		if status != 307 || to != leader.Origin+"/kv/k?level="+level {
+		path := "/kv/k?level=" + level
+		if status, _, to := get(follower.Origin + path); status != 307 || to != leader.Origin+path {
 			t.Errorf("%s from a follower: %d %s", level, status, to)
 		}
-		if status, body, _ := read(leader, level); status != 200 || body != "v" {
-			t.Errorf("%s from the leader: %d %s", level, status, body)
+		if body := mustServe(leader.Origin + path); body != "v" {
+			t.Errorf("%s from the leader: %s", level, body)
 		}
 	}
-	response, err := http.Get(follower.Origin + "/ready?sync=1")
-	if err != nil || response.StatusCode != 200 {
-		t.Fatal(err, response)
-	}
-	_ = response.Body.Close()
+	mustServe(follower.Origin + "/ready?sync=1")
 }
 
 func TestLinearizableFollowerReadSeesAcknowledgedWrites(t *testing.T) {
@@ -74,11 +80,11 @@ func TestLinearizableFollowerReadSeesAcknowledgedWrites(t *testing.T) {
 		if err := leader.Put("k", want); err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		if err := follower.Starting.Check(ctx, startup.Linearizable()); err != nil {
-			t.Fatal(err)
-		}
-		cancel()
+		s.mustRead("a linearizable read", func() error {
+			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+			defer cancel()
+			return follower.Starting.Check(ctx, startup.Linearizable())
+		})
 		if got, _ := follower.Get("k"); got != want {
 			t.Fatalf("read %s after %s was written", got, want)
 		}
@@ -88,44 +94,20 @@ func TestLinearizableFollowerReadSeesAcknowledgedWrites(t *testing.T) {
 func TestRefusesLinearizableReadWithoutMajority(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, 3, nil)
-	// On a busy machine the test may check only after the leader has stepped down, which proves
-	// nothing here.
-	var why string
-	for range 10 {
-		if why = s.refusedWhileLeading(); strings.Contains(why, "majority") {
-			return
-		}
-	}
-	t.Fatal("a leader without followers served reads until it stepped down:", why)
-}
-
-// refusedWhileLeading isolates the leader and returns the first reason for which it refuses a read.
-func (s *store) refusedWhileLeading() (why string) {
-	s.t.Helper()
 	leader := s.leader()
-	s.until("its barrier is through", func() bool {
-		return leader.Raft.State() != raft.Leader || leader.Starting.Check(context.Background(), startup.OnLeader()) == nil
-	})
-	var others []raft.ServerID
-	for id, running := range s.nodes {
-		if running != leader {
-			others = append(others, raft.ServerID(id))
-		}
-	}
-	leader.Set(node.Faults{Cut: others})
-	defer leader.Set(node.Faults{})
+	leader.Set(node.Faults{Cut: []raft.ServerID{"b", "c"}})
 	// Responses that were in transit when the connection was cut may still count, but no later
 	// ones.
+	var err error
 	s.until("it refuses", func() bool {
-		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		err := leader.Starting.Check(ctx, startup.Linearizable())
-		if err != nil {
-			why = err.Error()
-		}
+		err = leader.Starting.Check(ctx, startup.Linearizable())
 		return err != nil
 	})
-	return why
+	if !strings.Contains(err.Error(), "majority") || leader.Raft.State() != raft.Leader {
+		t.Fatal("a leader without followers served reads until it stepped down:", err)
+	}
 }
 
 func TestGuardRefusesBeforeRaftRuns(t *testing.T) {

@@ -15,10 +15,9 @@ import (
 
 	"unpublished.invalid/quorate/agents/go/protocol"
 	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/internal/testnode"
 	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
-
-const timeout = time.Second
 
 // Clusters mostly wait, so run more of them in parallel than there are processors.
 func TestMain(m *testing.M) {
@@ -135,13 +134,11 @@ func TestNewSnapshotReportsEverythingChanged(t *testing.T) {
 	if start := own.starts()[0]; start.Everything || len(start.Changed) != 0 {
 		t.Fatalf("its own snapshot was new to it: %+v", start)
 	}
-	// Without its data it can only receive a snapshot; a single one of two voters commits nothing
-	// in the meantime.
+	// Without its data it can only receive a snapshot.
 	s.stop(late)
 	if err := os.RemoveAll(s.startOptions[late].Dir); err != nil {
 		t.Fatal(err)
 	}
-	s.until("the leader steps down", func() bool { return leader.Raft.State() != raft.Leader })
 	if err := leader.Raft.Snapshot().Error(); err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +161,7 @@ func TestNotReadyWithoutQuorum(t *testing.T) {
 		s.stop(id)
 	}
 	var ready hook
-	alone := s.start("a", func(o *node.Options) { o.OnReady = ready.take })
+	alone := s.start("a", func(o *node.Options) { o.OnReady, o.Timeout = ready.take, testnode.ShortTimeout })
 	s.until("it stands for election", func() bool { return alone.Raft.State() == raft.Candidate })
 	stats := alone.Raft.Stats()
 	if stats["commit_index"] != stats["applied_index"] {
@@ -228,19 +225,25 @@ func TestNewLeaderIsReadyAfterBarrier(t *testing.T) {
 
 func TestLeaderWithBlockedStateMachineTransfersLeadership(t *testing.T) {
 	t.Parallel()
-	s := newStore(t, 3, func(o *node.Options) { o.HandOverAfter = 300 * time.Millisecond })
-	frozen := s.follower()
+	const frozen = "c"
+	s := newStore(t, 3, func(o *node.Options) {
+		if o.ID == frozen {
+			o.HandOverAfter = 300 * time.Millisecond
+		}
+	})
 	server := s.nodes[frozen]
 	server.Set(node.Faults{FreezeApply: true})
 	old := s.leader()
 	if err := old.Put("k", "v"); err != nil {
 		t.Fatal(err)
 	}
-	err := old.Raft.LeadershipTransferToServer(raft.ServerID(frozen), raft.ServerAddress(server.Address)).Error()
+	term := old.Raft.CurrentTerm()
+	err := old.Raft.LeadershipTransferToServer(frozen, raft.ServerAddress(server.Address)).Error()
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.until("it leads", func() bool { return server.Raft.State() == raft.Leader })
+	// It leads too briefly to be seen for certain, but only a transfer can begin a term here.
+	s.until("it has passed the leadership on", func() bool { return old.Raft.CurrentTerm() >= term+2 })
 	if s.leader() == server {
 		t.Fatal("a node that cannot serve still leads")
 	}
@@ -271,17 +274,20 @@ func TestReportsIsolatedAndRemovedNode(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
 	var calls hook
-	s := newStore(t, 3, func(o *node.Options) { o.OnReady = calls.take })
-	id := s.follower()
+	const id = "c"
+	s := newStore(t, 3, func(o *node.Options) {
+		o.OnReady = calls.take
+		withShortTimeout(id)(o)
+	})
 	isolated, leader := s.nodes[id], s.leader()
 	s.until("it is ready", func() bool { return isolated.Starting.Report().Phase == startup.Ready })
 	for other, running := range s.nodes {
 		if other != id {
-			running.Set(node.Faults{Cut: []raft.ServerID{raft.ServerID(id)}})
+			running.Set(node.Faults{Cut: []raft.ServerID{id}})
 		}
 	}
 	s.until("it is stale", func() bool { return isolated.Starting.Report().Phase == startup.Stale })
-	if err := isolated.Starting.Check(context.Background(), startup.Bounded(timeout, 0)); err == nil {
+	if err := isolated.Starting.Check(context.Background(), startup.Bounded(testnode.ShortTimeout, 0)); err == nil {
 		t.Fatal("a read beyond the bound was let through")
 	}
 	for _, running := range s.nodes {
@@ -297,7 +303,7 @@ func TestReportsIsolatedAndRemovedNode(t *testing.T) {
 		_, known := isolated.Get("k")
 		return known
 	})
-	if err := leader.Raft.RemoveServer(raft.ServerID(id), 0, 0).Error(); err != nil {
+	if err := leader.Raft.RemoveServer(id, 0, 0).Error(); err != nil {
 		t.Fatal(err)
 	}
 	s.until("it is removed", func() bool { return isolated.Starting.Report().Phase == startup.Removed })
@@ -309,19 +315,19 @@ func TestReportsIsolatedAndRemovedNode(t *testing.T) {
 func TestDetectsRemovalDuringIsolation(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	s := newStore(t, 3, nil)
-	id := s.follower()
+	const id = "c"
+	s := newStore(t, 3, withShortTimeout(id))
 	isolated, leader := s.nodes[id], s.leader()
 	s.until("it is ready", func() bool { return isolated.Starting.Report().Phase == startup.Ready })
 	var others []raft.ServerID
 	for other, running := range s.nodes {
 		if other != id {
 			others = append(others, raft.ServerID(other))
-			running.Set(node.Faults{Cut: []raft.ServerID{raft.ServerID(id)}})
+			running.Set(node.Faults{Cut: []raft.ServerID{id}})
 		}
 	}
 	isolated.Set(node.Faults{Cut: others})
-	if err := leader.Raft.RemoveServer(raft.ServerID(id), 0, 0).Error(); err != nil {
+	if err := leader.Raft.RemoveServer(id, 0, 0).Error(); err != nil {
 		t.Fatal(err)
 	}
 	s.until("it is removed, by the leader's word", func() bool {
@@ -369,21 +375,18 @@ func TestConfirmsIndexOnlyWithMajority(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, 3, nil)
 	leader := s.leader()
-	view, known := leader.Agent.View(context.Background(), protocol.DefaultGroup)
-	if !known || view.ReadIndex == nil || *view.ReadIndex == 0 {
-		t.Fatalf("%+v", view)
-	}
+	s.mustRead("the leader confirms an index", func() error {
+		view, known := leader.Agent.View(context.Background(), protocol.DefaultGroup)
+		if !known || view.ReadIndex == nil || *view.ReadIndex == 0 {
+			return fmt.Errorf("%+v", view)
+		}
+		return nil
+	})
 	follower, _ := s.nodes[s.follower()].Agent.View(context.Background(), protocol.DefaultGroup)
 	if follower.ReadIndex != nil {
 		t.Fatal("a follower confirms nothing")
 	}
-	var others []raft.ServerID
-	for id, running := range s.nodes {
-		if running != leader {
-			others = append(others, raft.ServerID(id))
-		}
-	}
-	leader.Set(node.Faults{Cut: others})
+	leader.Set(node.Faults{Cut: []raft.ServerID{"b", "c"}})
 	// Responses that were in transit when the connection was cut may still count.
 	s.until("nothing is confirmed any more", func() bool {
 		view, _ := leader.Agent.View(context.Background(), protocol.DefaultGroup)

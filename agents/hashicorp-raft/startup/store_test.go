@@ -2,17 +2,14 @@ package startup_test
 
 import (
 	"context"
-	"fmt"
-	"net"
-	"os"
 	"path/filepath"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"unpublished.invalid/quorate/agents/hashicorp-raft/example/node"
+	"unpublished.invalid/quorate/agents/hashicorp-raft/internal/testnode"
 	"unpublished.invalid/quorate/agents/hashicorp-raft/startup"
 )
 
@@ -24,7 +21,14 @@ func skipIfShort(t *testing.T) {
 	}
 }
 
-// store is a cluster that Raft itself set up, without agents.
+const (
+	firstPort = 31400
+	// confirmationLimit is how long the agent waits for a majority. No time limit of a read is shorter.
+	confirmationLimit = 300 * time.Millisecond
+)
+
+// store is a cluster that Raft itself set up, without agents. Its nodes are a, b, c …, and a leads
+// until a test stops it or transfers its leadership.
 type store struct {
 	t            *testing.T
 	dir          string
@@ -43,53 +47,33 @@ func newStore(t *testing.T, voters int, change func(*node.Options)) *store {
 	for i := range voters {
 		id := string(rune('a' + i))
 		options := node.Options{
-			ID: id, ClusterID: "c", Dir: filepath.Join(s.dir, id), Raft: freePort(t),
-			Token: "t", Timeout: timeout, Bootstrap: i == 0, PersistEvery: 20 * time.Millisecond,
+			ID: id, ClusterID: "c", Dir: filepath.Join(s.dir, id), Raft: testnode.FreeAddress(t, firstPort),
+			Token: "t", Timeout: testnode.LongTimeout, Bootstrap: i == 0, PersistEvery: 20 * time.Millisecond,
 		}
 		if change != nil {
 			change(&options)
 		}
 		s.startOptions[id] = options
-		s.start(id, nil)
-		leader := s.leader()
-		if i > 0 {
-			address := raft.ServerAddress(options.Raft)
-			if err := leader.Raft.AddVoter(raft.ServerID(id), address, 0, 0).Error(); err != nil {
-				t.Fatal(err)
-			}
+		running := s.start(id, nil)
+		if i == 0 {
+			testnode.StartElection(t, running.Raft)
+			continue
+		}
+		address := raft.ServerAddress(options.Raft)
+		if err := s.leader().Raft.AddVoter(raft.ServerID(id), address, 0, 0).Error(); err != nil {
+			t.Fatal(err)
 		}
 	}
 	return s
 }
 
-// nextPort depends on the process. These tests use no port twice, because Raft does not
-// distinguish a node of another cluster from one of its own.
-var nextPort = func() *atomic.Int64 {
-	var next atomic.Int64
-	next.Store(2 * int64(os.Getpid()))
-	return &next
-}()
-
-// freePort returns a port whose successor is free too, above the ports of the repository's other
-// tests and below the range that the system assigns.
-func freePort(t *testing.T) string {
-	t.Helper()
-	for range 650 {
-		port := 31400 + nextPort.Add(2)%1300
-		if isFree(port) && isFree(port+1) {
-			return fmt.Sprintf("127.0.0.1:%d", port)
+// withShortTimeout lets one node time out. Pre-vote keeps it from deposing a leader.
+func withShortTimeout(id string) func(*node.Options) {
+	return func(o *node.Options) {
+		if o.ID == id {
+			o.Timeout = testnode.ShortTimeout
 		}
 	}
-	t.Fatal("no two free ports in a row")
-	return ""
-}
-
-func isFree(port int64) bool {
-	listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-	if err != nil {
-		return false
-	}
-	return listener.Close() == nil
 }
 
 func (s *store) start(id string, change func(*node.Options)) *node.Node {
@@ -121,6 +105,21 @@ func (s *store) until(what string, holds func() bool) {
 		}
 	}
 	s.t.Fatal("never seen: " + what)
+}
+
+// mustRead fails the test if a read is refused. It repeats only a read that took long enough to reach
+// a time limit, since a node must refuse such a read.
+func (s *store) mustRead(what string, read func() error) {
+	s.t.Helper()
+	s.until(what, func() bool {
+		s.t.Helper()
+		began := time.Now()
+		err := read()
+		if err != nil && time.Since(began) < confirmationLimit {
+			s.t.Fatalf("%s: %v", what, err)
+		}
+		return err == nil
+	})
 }
 
 func (s *store) leader() *node.Node {
