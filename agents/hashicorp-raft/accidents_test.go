@@ -75,8 +75,8 @@ func TestAccident_08_refuses_to_demote_or_remove_leader(t *testing.T) {
 
 func TestAccident_09_refuses_transfer_to_learner(t *testing.T) {
 	t.Parallel()
-	// The followers elect the next leader. Until then, pre-vote keeps them from deposing the first.
 	c := newCluster(t, 3, func(o *node.Options) {
+		// The followers must time out to elect the next leader.
 		if !o.Bootstrap {
 			withShortTimeout(o)
 		}
@@ -144,28 +144,27 @@ func TestAccident_11_refuses_to_remove_unknown_member(t *testing.T) {
 func TestAccident_12_watched_transport_keeps_pre_vote(t *testing.T) {
 	skipIfShort(t)
 	t.Parallel()
-	// With a wrapper that hides pre-vote, a node that reconnects deposes the leader.
-	withoutPreVote := newCluster(t, 3, withShortTimeout, func(o *node.Options) { o.HidePreVote = true })
-	if candidacies, followed := withoutPreVote.reconnect(2); candidacies < 2 || followed < candidacies {
-		t.Fatalf("nothing was staged: %d terms while it was cut off, %d in all", candidacies, followed)
-	}
-	c := newCluster(t, 3, withShortTimeout)
-	var candidacies, followed uint64
-	// On a busy machine the others may hold an unrelated election in the meantime.
-	for range 5 {
-		if candidacies, followed = c.reconnect(0); followed == 0 {
-			return
+	const isolated = "c"
+	onlyIsolatedTimesOut := func(o *node.Options) {
+		if o.ID == isolated {
+			withShortTimeout(o)
 		}
 	}
-	t.Fatalf("%d terms went by while it was cut off, %d in all", candidacies, followed)
+	// With a wrapper that hides pre-vote, a node that reconnects deposes the leader.
+	withoutPreVote := newCluster(t, 3, withShortTimeout, func(o *node.Options) { o.HidePreVote = true })
+	if candidacies, followed := withoutPreVote.reconnect(withoutPreVote.follower(), 2); candidacies < 2 || followed < candidacies {
+		t.Fatalf("nothing was staged: %d terms while it was cut off, %d in all", candidacies, followed)
+	}
+	if candidacies, followed := newCluster(t, 3, onlyIsolatedTimesOut).reconnect(isolated, 0); followed != 0 {
+		t.Fatalf("%d terms went by while it was cut off, %d in all", candidacies, followed)
+	}
 }
 
 // reconnect isolates a follower until it has been a candidate for this many terms, and reconnects
 // it. It returns the number of terms that passed before that, and the term in which it followed a
 // leader again.
-func (c *cluster) reconnect(terms uint64) (candidacies, followed uint64) {
+func (c *cluster) reconnect(isolated string, terms uint64) (candidacies, followed uint64) {
 	c.t.Helper()
-	isolated := c.follower()
 	others := c.allExcept(isolated)
 	for _, id := range others {
 		c.nodes[string(id)].Set(node.Faults{Cut: []raft.ServerID{raft.ServerID(isolated)}})

@@ -25,6 +25,8 @@ const (
 	readToken = "a-token-to-look"
 	firstPort = 30000
 	longest   = 60 * time.Second
+	// viewLimit is how long an agent's server waits for a view.
+	viewLimit = time.Second
 )
 
 // TestMain lets the test binary also run as a node, so that tests can stop its process.
@@ -63,8 +65,8 @@ type cluster struct {
 	peer         protocol.Peer
 }
 
-// newCluster starts voters a, b, c … and joins them through their agents. No node times out,
-// unless it is started [withShortTimeout].
+// newCluster starts voters a, b, c … and joins them through their agents. Their leader stays,
+// unless a test moves it or starts them [withShortTimeout].
 func newCluster(t testing.TB, voters int, change ...func(*node.Options)) *cluster {
 	t.Helper()
 	c := &cluster{
@@ -136,6 +138,7 @@ func (c *cluster) restart(id string, change ...func(*node.Options)) *node.Node {
 		return err == nil
 	})
 	c.nodes[id] = running
+	// No other node runs that could lead.
 	if len(c.nodes) == 1 {
 		testnode.StartElection(c.t, running.Raft)
 	}
@@ -157,13 +160,20 @@ func until(t testing.TB, what string, holds func() bool) {
 	t.Fatal("never seen: " + what)
 }
 
-// view returns the response of a node's agent.
+// view returns the response of a node's agent. It asks again only if the agent has reached its time
+// limit.
 func (c *cluster) view(id string) protocol.GroupView {
 	c.t.Helper()
-	view, err := c.tryView(id)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	var view protocol.GroupView
+	c.until("a view of "+id, func() bool {
+		began := time.Now()
+		var err error
+		view, err = c.tryView(id)
+		if err != nil && (codeOf(err) != "agent-fault" || time.Since(began) < viewLimit) {
+			c.t.Fatal(err)
+		}
+		return err == nil
+	})
 	return view
 }
 

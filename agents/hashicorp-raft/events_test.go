@@ -133,7 +133,6 @@ func TestFormerMemberIDsSurviveRestart(t *testing.T) {
 }
 
 func TestRefusesInvalidNewMembers(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, 1)
 	otherCluster := newCluster(t, 1, func(o *nodeOptions) { o.ClusterID = "another" })

@@ -63,7 +63,6 @@ func (c *cluster) startAlone(id string, burned ...string) protocol.GroupView {
 }
 
 func TestRecoverTwiceAfterLostMajority(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.put("before", "loss")

@@ -101,16 +101,10 @@ func TestAllChangesWorkUnderLoad(t *testing.T) {
 func TestLagIsMeasuredOnFollowersLog(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
-	follower := c.follower()
-	for _, running := range c.nodes {
-		running.Load(1000)
-	}
+	leader, follower := c.leader(), c.follower()
+	c.nodes[leader].Load(1000)
 	samples := 0
-	c.until("progress is samples under load", func() bool {
-		leader := c.leader()
-		if leader == follower {
-			follower = c.follower()
-		}
+	c.until("progress is sampled under load", func() bool {
 		matched := c.view(leader).Progress[follower].MatchedIndex
 		own := c.nodes[follower].Raft.LastIndex()
 		if matched != nil && *matched > own {
@@ -121,15 +115,8 @@ func TestLagIsMeasuredOnFollowersLog(t *testing.T) {
 		}
 		return samples >= 50
 	})
-	for _, running := range c.nodes {
-		running.Load(0)
-	}
-	leader := c.leader()
+	c.nodes[leader].Load(0)
 	c.until("all is level", func() bool {
-		leader = c.leader()
-		if leader == follower {
-			follower = c.follower()
-		}
 		view := c.view(leader)
 		matched := view.Progress[follower].MatchedIndex
 		return matched != nil && *matched == c.nodes[follower].Raft.LastIndex() &&

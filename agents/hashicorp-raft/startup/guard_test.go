@@ -91,22 +91,24 @@ func TestLinearizableFollowerReadSeesAcknowledgedWrites(t *testing.T) {
 	}
 }
 
-func TestRefusesLinearizableReadWithoutMajority(t *testing.T) {
+func TestRefusesConfirmedReadsWithoutMajority(t *testing.T) {
 	t.Parallel()
 	s := newStore(t, 3, nil)
 	leader := s.leader()
 	leader.Set(node.Faults{Cut: []raft.ServerID{"b", "c"}})
 	// Responses that were in transit when the connection was cut may still count, but no later
 	// ones.
-	var err error
-	s.until("it refuses", func() bool {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		defer cancel()
-		err = leader.Starting.Check(ctx, startup.Linearizable())
-		return err != nil
-	})
-	if !strings.Contains(err.Error(), "majority") || leader.Raft.State() != raft.Leader {
-		t.Fatal("a leader without followers served reads until it stepped down:", err)
+	for _, level := range []startup.Level{startup.Linearizable(), startup.VerifiedLeader()} {
+		var err error
+		s.until("it refuses", func() bool {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
+			err = leader.Starting.Check(ctx, level)
+			return err != nil
+		})
+		if !strings.Contains(err.Error(), "majority") || leader.Raft.State() != raft.Leader {
+			t.Fatal("a leader without followers served reads until it stepped down:", err)
+		}
 	}
 }
 

@@ -111,7 +111,6 @@ func TestHookGetsOnlyNewChanges(t *testing.T) {
 }
 
 func TestNewSnapshotReportsEverythingChanged(t *testing.T) {
-	skipIfShort(t)
 	t.Parallel()
 	s := newStore(t, 2, func(o *node.Options) {
 		o.Tune = func(config *raft.Config) { config.TrailingLogs = 1 }
@@ -392,5 +391,8 @@ func TestConfirmsIndexOnlyWithMajority(t *testing.T) {
 		view, _ := leader.Agent.View(context.Background(), protocol.DefaultGroup)
 		return view.ReadIndex == nil
 	})
+	if leader.Raft.State() != raft.Leader {
+		t.Fatal("it confirmed an index until it stepped down")
+	}
 	leader.Set(node.Faults{})
 }

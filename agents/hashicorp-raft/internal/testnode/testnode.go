@@ -14,7 +14,8 @@ import (
 
 const (
 	// LongTimeout is the usual heartbeat and election timeout in tests. It lets a leader outlast the
-	// pauses of a busy machine. With Raft's default, half a second ends its lease.
+	// pauses of a busy machine. With Raft's default, half a second ends its lease. With this
+	// one, an isolated leader steps down after 30 s, which is still less than a test waits.
 	LongTimeout = time.Minute
 	// ShortTimeout is Raft's default. It is for benchmarks, and for tests that wait for a node to time out.
 	ShortTimeout = time.Second
