@@ -127,5 +127,5 @@ start_postgresql() {
     echo 'host quorate quorate 10.78.0.0/16 scram-sha-256' | sudo tee -a "$settings/pg_hba.conf"
     sudo pg_ctlcluster --skip-systemctl-redirect "$(ls /etc/postgresql)" main start
     sudo -u postgres psql <<<"CREATE USER quorate PASSWORD '$password'; CREATE DATABASE quorate OWNER quorate;"
-    echo "postgres://quorate:$password@10.77.0.10:$(pg_lsclusters --no-header | awk '{ print $3 }')/quorate" >~/database.url
+    echo "postgres://quorate:$password@10.77.0.10:$(pg_lsclusters --no-header | awk '{ print $3 }')/quorate?sslmode=require" >~/database.url
 }

@@ -126,6 +126,18 @@ func (t *GroupTable) Remove(group string) {
 	}
 }
 
+// isOutside reports whether the node belongs to no group.
+func (t *GroupTable) isOutside() bool {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	for element := t.rows.Back(); element != nil; element = element.Prev() {
+		if entry := entryOf(element); !entry.gone && entry.summary.State != Outside {
+			return false
+		}
+	}
+	return true
+}
+
 // Notify sends a notice to the connected event streams.
 func (t *GroupTable) Notify(notice Notice) {
 	t.mutex.Lock()

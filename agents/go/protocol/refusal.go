@@ -16,6 +16,8 @@ type Refusal struct {
 	Leader *LeaderHint
 	// Revision is the current revision of the membership, if it matters for the refusal.
 	Revision *string
+	// node is set if the caller has no credential.
+	node *publicIdentity
 }
 
 func (r *Refusal) Error() string { return r.Code + ": " + r.Text }
@@ -94,6 +96,13 @@ func (r *Refusal) IsTemporary() bool {
 	return r.Code == "not-heard" || r.Code == "not-level" || r.Code == "majority-at-risk"
 }
 
+// publicIdentity lets a caller decide whether this node may get its token.
+type publicIdentity struct {
+	ClusterID *string `json:"cluster_id"`
+	Member    string  `json:"member"`
+	Outside   bool    `json:"outside"`
+}
+
 // problem is a refusal on the wire.
 type problem struct {
 	Type     string      `json:"type"`
@@ -103,12 +112,13 @@ type problem struct {
 	Detail   string      `json:"detail"`
 	Leader   *LeaderHint `json:"leader"`
 	Revision *string     `json:"revision"`
+	*publicIdentity
 }
 
 func (r *Refusal) write(w http.ResponseWriter) {
 	body, err := json.Marshal(problem{
 		Type: "about:blank", Title: http.StatusText(r.Status), Status: r.Status,
-		Code: r.Code, Detail: r.Text, Leader: r.Leader, Revision: r.Revision,
+		Code: r.Code, Detail: r.Text, Leader: r.Leader, Revision: r.Revision, publicIdentity: r.node,
 	})
 	if err != nil {
 		body = []byte(`{"code":"agent-fault","detail":"The answer could not be written."}`)

@@ -175,7 +175,11 @@ func (s *Server) Handler() http.Handler {
 		defer s.contain(w)
 		rights := s.options.rightsOf(request)
 		if rights == MayNothing {
-			notSignedIn().write(w)
+			refused := notSignedIn()
+			if request.URL.Path == Base+"/identity" {
+				refused.node = s.publicIdentity()
+			}
+			refused.write(w)
 			return
 		}
 		w.Header().Set("Cache-Control", "no-store")
@@ -232,6 +236,12 @@ func (s *Server) identity(w http.ResponseWriter, request *http.Request) {
 		identity.Capabilities = []Capability{}
 	}
 	answer(w, request, identity)
+}
+
+// publicIdentity reads only the table, so that a stranger cannot make the agent call Raft.
+func (s *Server) publicIdentity() *publicIdentity {
+	identity := s.node.Identity()
+	return &publicIdentity{ClusterID: identity.ClusterID, Member: identity.Member, Outside: s.table.isOutside()}
 }
 
 func (s *Server) refresh() {

@@ -17,6 +17,8 @@ use crate::{
 /// The operations that the routes use.
 pub(crate) trait Node: Send + Sync + 'static {
     fn identity(&self, rights: Rights) -> Identity;
+    /// Whether the node belongs to no cluster. It does not call Raft, so a stranger may ask.
+    fn is_outside(&self) -> bool;
     fn view(&self) -> BoxFuture<'_, GroupView>;
     fn change(&self, request: ChangeRequest) -> BoxFuture<'_, Result<Receipt, Refusal>>;
     /// A new snapshot as one part of a tar archive.
@@ -34,6 +36,10 @@ where
 {
     fn identity(&self, rights: Rights) -> Identity {
         self.build_identity(rights)
+    }
+
+    fn is_outside(&self) -> bool {
+        self.metrics().membership_config.nodes().next().is_none()
     }
 
     fn view(&self) -> BoxFuture<'_, GroupView> {

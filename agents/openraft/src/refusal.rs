@@ -7,7 +7,7 @@ use axum::{
 };
 use serde_json::{Value, json};
 
-use crate::wire::LeaderHint;
+use crate::wire::{Identity, LeaderHint};
 
 /// Why a request failed, or why its outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -134,8 +134,23 @@ impl Refusal {
 
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
+        self.respond_with(self.body())
+    }
+}
+
+impl Refusal {
+    /// Also says who the node is, so that a caller can decide whether it may get its token.
+    pub(crate) fn with_public_identity(self, identity: &Identity, is_outside: bool) -> Response {
+        let mut body = self.body();
+        body["cluster_id"] = json!(identity.cluster_id);
+        body["member"] = json!(identity.member);
+        body["outside"] = json!(is_outside);
+        self.respond_with(body)
+    }
+
+    fn respond_with(&self, body: Value) -> Response {
         let status = StatusCode::from_u16(self.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let mut response = (status, Json(self.body())).into_response();
+        let mut response = (status, Json(body)).into_response();
         let kind = HeaderValue::from_static("application/problem+json");
         response.headers_mut().insert(header::CONTENT_TYPE, kind);
         response

@@ -11,7 +11,7 @@ use axum::{
 };
 use subtle::ConstantTimeEq;
 
-use crate::{Options, Refusal, Token};
+use crate::{Options, Refusal, Token, node::Node};
 
 /// What a caller may do.
 ///
@@ -34,7 +34,7 @@ impl Rights {
 
 /// Accepts a request together with its [`Rights`], or answers 401.
 pub(crate) async fn authenticate(
-    State(options): State<Arc<Options>>,
+    State((options, node)): State<(Arc<Options>, Arc<dyn Node>)>,
     credential: Option<Extension<Rights>>,
     mut request: Request,
     next: Next,
@@ -43,16 +43,20 @@ pub(crate) async fn authenticate(
         .map(|Extension(rights)| rights)
         .or_else(|| by_token(&options, request.headers()));
     let Some(rights) = rights else {
-        return unauthorized();
+        return unauthorized(&*node, request.uri().path());
     };
     request.extensions_mut().insert(rights);
     next.run(request).await
 }
 
-fn unauthorized() -> Response {
+fn unauthorized(node: &dyn Node, path: &str) -> Response {
     let mut refusal = Refusal::malformed("A bearer token or a client certificate is needed.");
     (refusal.status, refusal.code) = (401, "not-signed-in");
-    let mut response = refusal.into_response();
+    let mut response = if path == "/identity" {
+        refusal.with_public_identity(&node.identity(Rights::Read), node.is_outside())
+    } else {
+        refusal.into_response()
+    };
     let challenge = axum::http::HeaderValue::from_static("Bearer");
     response
         .headers_mut()

@@ -40,10 +40,10 @@ pub(crate) fn router(node: Arc<dyn Node>, options: Arc<Options>) -> Router {
         .route("/groups/{group}/changes", post(change))
         .route("/snapshot", post(snapshot))
         .route("/events", get(events))
-        .with_state(node)
+        .with_state(Arc::clone(&node))
         .layer(DefaultBodyLimit::max(BODY_LIMIT))
         .layer(middleware::from_fn_with_state(
-            options,
+            (options, node),
             rights::authenticate,
         ))
         .layer(middleware::from_fn(catch_panics));

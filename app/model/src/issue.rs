@@ -176,6 +176,8 @@ pub enum IssueCode {
     RegisteredTwice,
     /// DNS or Consul does not provide the seeds.
     SourceFailed,
+    /// No seed leads to a member any more.
+    SeedsOutdated,
     /// No member reports the membership, so Quorate shows the last known one.
     MembershipRemembered,
     /// A member is in maintenance. Always muted.
@@ -283,6 +285,7 @@ impl IssueCode {
                 | Self::RemovedAutomatically
                 | Self::RegisteredTwice
                 | Self::SourceFailed
+                | Self::SeedsOutdated
                 | Self::RemovedStillRunning
                 | Self::EvenVoters
                 | Self::InMaintenance
@@ -573,6 +576,7 @@ impl IssueCode {
             | Self::CredentialExpires
             | Self::CertificateExpires
             | Self::SourceFailed
+            | Self::SeedsOutdated
             | Self::PlanPaused
             | Self::ApprovalNeeded
             | Self::PolicyActs

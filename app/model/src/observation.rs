@@ -392,6 +392,8 @@ pub enum Note {
         /// The number of addresses from its last valid answer that stay in use.
         kept: u64,
     },
+    /// No seed leads to a member. The members respond at these addresses.
+    SeedsOutdated { addresses: Vec<String> },
     /// What DNS or a catalogue among the seeds lists now, members included.
     Discovered { nodes: Vec<DiscoveredNode> },
     /// An answer had the wrong shape or size.

@@ -3,7 +3,8 @@
 use std::{ops::Deref, time::Duration};
 
 use quorate_model::{Problem, Secret};
-use reqwest::{Certificate, RequestBuilder, Response, StatusCode, redirect};
+use quorate_net::{TlsError, TlsSettings, client_builder};
+use reqwest::{RequestBuilder, Response, StatusCode};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use url::Url;
@@ -25,6 +26,8 @@ pub enum ClientError {
     /// The URL is not repeated, because it may contain a password.
     #[error("the URL must be like https://raft.example/, without a user or a query")]
     InvalidUrl,
+    #[error("the trusted certificate authorities cannot be used")]
+    Authorities(#[from] TlsError),
     #[error("{0:?} is not a valid name or ID")]
     InvalidName(String),
     #[error("cannot connect")]
@@ -109,23 +112,21 @@ pub struct ApiClient {
 }
 
 impl ApiClient {
-    /// `url` is that of the console. `authorities` are trusted in addition to those of the system.
-    pub fn new(
-        url: &str,
-        token: Secret,
-        authorities: Vec<Certificate>,
-    ) -> Result<Self, ClientError> {
+    /// `url` is that of the console. The authorities in `ca_pem` are trusted in addition to those of the system.
+    pub fn new(url: &str, token: Secret, ca_pem: &[u8]) -> Result<Self, ClientError> {
         let base = Url::parse(&format!("{}/api/v1", url.trim_end_matches('/')))
             .ok()
             .filter(|base| matches!(base.scheme(), "http" | "https") && base.has_host())
             .filter(|base| base.username().is_empty() && base.password().is_none())
             .filter(|base| base.query().is_none() && base.fragment().is_none())
             .ok_or(ClientError::InvalidUrl)?;
-        let http = reqwest::Client::builder()
+        let tls = TlsSettings {
+            ca_pem,
+            ..TlsSettings::default()
+        };
+        let http = client_builder(&tls)?
             .user_agent(concat!("quorate-ctl/", env!("CARGO_PKG_VERSION")))
-            .redirect(redirect::Policy::none())
             .connect_timeout(CONNECT_TIMEOUT)
-            .tls_certs_merge(authorities)
             .build()
             .map_err(ClientError::NotSent)?;
         Ok(Self {

@@ -5,7 +5,8 @@ use std::{error::Error as _, time::Duration};
 
 use quorate_audit_log::reports::ReportFile;
 use quorate_model::remote;
-use reqwest::{Body, Certificate, Client, Identity, RequestBuilder, Response, redirect::Policy};
+use quorate_net::client_builder;
+use reqwest::{Body, Client, RequestBuilder, Response};
 use tokio_util::io::ReaderStream;
 
 use crate::{CALL, CONNECT, FILE, PACE, SinkError, TlsCredentials};
@@ -14,24 +15,8 @@ use crate::{CALL, CONNECT, FILE, PACE, SinkError, TlsCredentials};
 const MAX_RESPONSE: usize = 1024 * 1024;
 
 pub fn client(tls: &TlsCredentials) -> Result<Client, SinkError> {
-    // Fails only if a provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let certificates = |error: reqwest::Error| SinkError::Certificates(error.to_string());
-    let mut builder = Client::builder()
-        .user_agent(concat!("quorate/", env!("CARGO_PKG_VERSION")))
-        .redirect(Policy::none())
-        .referer(false)
+    client_builder(&tls.settings())?
         .connect_timeout(CONNECT)
-        .http1_only();
-    if let Some(pem) = &tls.authorities {
-        let some = Certificate::from_pem_bundle(pem.as_bytes()).map_err(certificates)?;
-        builder = builder.tls_certs_merge(some);
-    }
-    if let Some(pem) = &tls.identity {
-        let identity = Identity::from_pem(pem.reveal().as_bytes()).map_err(certificates)?;
-        builder = builder.identity(identity);
-    }
-    builder
         .build()
         .map_err(|error| SinkError::Client(error.to_string()))
 }

@@ -43,3 +43,19 @@ pub struct TlsCredentials {
     /// Certificate and key.
     pub identity: Option<Secret>,
 }
+
+impl TlsCredentials {
+    fn settings(&self) -> quorate_net::TlsSettings<'_> {
+        quorate_net::TlsSettings {
+            ca_pem: self.authorities.as_deref().unwrap_or_default().as_bytes(),
+            client_pem: self.identity.as_ref().map(Secret::reveal),
+            ..quorate_net::TlsSettings::default()
+        }
+    }
+}
+
+impl From<quorate_net::TlsError> for SinkError {
+    fn from(error: quorate_net::TlsError) -> Self {
+        Self::Certificates(error.to_string())
+    }
+}

@@ -14,7 +14,7 @@ use std::{
 use futures::future::BoxFuture;
 use quorate_audit_log::copies::{AuditSink, CopyDelivery, DeliveryContent, SinkSettings};
 use quorate_model::remote;
-use rustls_platform_verifier::ConfigVerifierExt as _;
+use quorate_net::TlsSettings;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
     net::TcpStream,
@@ -23,10 +23,7 @@ use tokio::{
 };
 use tokio_rustls::{
     TlsConnector,
-    rustls::{
-        ClientConfig, RootCertStore,
-        pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
-    },
+    rustls::{ClientConfig, pki_types::ServerName},
 };
 
 use crate::{CONNECT, SinkError, TlsCredentials};
@@ -242,40 +239,11 @@ fn server(host: &str) -> Result<ServerName<'static>, SinkError> {
 }
 
 fn configured(tls: &TlsCredentials) -> Result<ClientConfig, SinkError> {
-    // Fails only if a provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let (certificates, key) = match &tls.identity {
-        Some(pem) => {
-            let pem = pem.reveal().as_bytes();
-            let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-            let key = PrivateKeyDer::from_pem_slice(pem).map_err(wrong)?;
-            (chain.map_err(wrong)?, Some(key))
-        }
-        None => (Vec::new(), None),
+    let settings = TlsSettings {
+        ignores_system: tls.authorities.is_some(),
+        ..tls.settings()
     };
-    let builder = ClientConfig::builder();
-    let builder = match &tls.authorities {
-        Some(pem) => {
-            let mut roots = RootCertStore::empty();
-            for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
-                roots.add(certificate.map_err(wrong)?).map_err(wrong)?;
-            }
-            builder.with_root_certificates(roots)
-        }
-        None if key.is_none() => return ClientConfig::with_platform_verifier().map_err(wrong),
-        None => {
-            return Err(SinkError::Certificates(
-                "a client certificate requires the receiver's certificate authority, too"
-                    .to_owned(),
-            ));
-        }
-    };
-    match key {
-        Some(key) => builder
-            .with_client_auth_cert(certificates, key)
-            .map_err(wrong),
-        None => Ok(builder.with_no_client_auth()),
-    }
+    Ok(settings.client_config(&[])?)
 }
 
 fn wrong(error: impl std::fmt::Display) -> SinkError {

@@ -9,7 +9,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::Args;
 use quorate_api::client::{ApiClient, ClientError};
 use quorate_model::Secret;
-use reqwest::{Certificate, Url};
+use reqwest::Url;
 
 use crate::{
     output,
@@ -144,9 +144,11 @@ pub(crate) fn connect(
     token: &str,
     authorities: Option<&str>,
 ) -> anyhow::Result<ApiClient> {
-    let authorities = Certificate::from_pem_bundle(authorities.unwrap_or_default().as_bytes())
-        .context("the file of --ca-file or QUORATE_CA_FILE is not valid PEM")?;
-    ApiClient::new(url, Secret::new(token), authorities).map_err(|error| match error {
+    let ca_pem = authorities.unwrap_or_default().as_bytes();
+    ApiClient::new(url, Secret::new(token), ca_pem).map_err(|error| match error {
+        ClientError::Authorities(cause) => {
+            anyhow!(cause).context("the file of --ca-file or QUORATE_CA_FILE is not valid PEM")
+        }
         ClientError::InvalidUrl => anyhow!(INVALID_URL),
         ClientError::NotSent(cause) => cause.into(),
         other => other.into(),

@@ -31,7 +31,7 @@ impl From<ClientError> for CtlError {
             }
             ClientError::NotQuorate(status) => not_quorate(status),
             ClientError::Unreadable(_) => Self::Ended(Exit::Failed, error.to_string()),
-            ClientError::InvalidUrl | ClientError::InvalidName(_) => {
+            ClientError::InvalidUrl | ClientError::Authorities(_) | ClientError::InvalidName(_) => {
                 Self::Ended(Exit::Usage, error.to_string())
             }
         }

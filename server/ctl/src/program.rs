@@ -25,8 +25,6 @@ changed since the preview, 5 result unknown, 6 no connection, 7 not allowed, 8 w
 
 /// Call this before any command runs.
 pub fn prepare_process() {
-    // This only fails if a provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
     // New files are accessible only to Quorate's own user, whatever umask it inherits. Files for other
     // users get their mode where they are created.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);

@@ -1,23 +1,19 @@
-//! The shared HTTP client of a process. It ignores proxies, because all nodes are on this machine.
+//! The shared HTTP client of a process. All nodes are on this machine.
 
-use std::{sync::Once, time::Duration};
+use std::{io, time::Duration};
 
-static PROVIDER: Once = Once::new();
+use quorate_net::{TlsSettings, client_builder};
 
-/// A client without a default timeout; each request sets its own.
+/// A client with a timeout of 10 s, unless a request sets its own.
 ///
 /// # Errors
 /// If the TLS back end cannot be set up.
-pub fn client() -> reqwest::Result<reqwest::Client> {
-    PROVIDER.call_once(|| {
-        // Fails only if the host program already installed one, which works as well.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-    });
-    reqwest::Client::builder()
-        .no_proxy()
-        .redirect(reqwest::redirect::Policy::none())
+pub fn client() -> io::Result<reqwest::Client> {
+    client_builder(&TlsSettings::default())
+        .map_err(io::Error::other)?
         .connect_timeout(Duration::from_millis(500))
         .timeout(Duration::from_secs(10))
         .pool_max_idle_per_host(4)
         .build()
+        .map_err(io::Error::other)
 }

@@ -65,7 +65,7 @@ pub enum NodeError {
         source: io::Error,
     },
     #[error("cannot create an HTTP client")]
-    Client(#[source] reqwest::Error),
+    Client(#[source] std::io::Error),
     #[error("the Raft core stopped: {0}")]
     Fatal(String),
     #[error("the process that started this node has ended")]

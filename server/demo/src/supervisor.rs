@@ -77,7 +77,7 @@ pub enum DemoError {
     #[error("the cluster did not form: {0}")]
     Form(String),
     #[error("cannot create an HTTP client")]
-    Client(#[source] reqwest::Error),
+    Client(#[source] std::io::Error),
 }
 
 /// One printed line about a running node.

@@ -65,8 +65,12 @@ pub trait Driver: Send + Sync {
     async fn port_state(&self, address: &str, deadline: Duration) -> Option<PortState>;
 
     /// What the node at `api_address` reports now, whichever cluster it belongs to. Addresses are refused
-    /// as for members. Polls do not call this, and it changes nothing that they remember.
+    /// as for members, and a node that is no member gets no credential. Polls do not call this, and it changes nothing
+    /// that they remember.
     async fn probe(&self, api_address: &str, deadline: Duration) -> NodeProbe;
+
+    /// Lets the future members of a running recovery get the credential for a minute.
+    fn admit(&self, nodes: &RecoveryNodes);
 
     /// For a member of a running recovery only: if it leads the polled cluster and rejects Quorate's token,
     /// sends it the credentials for a new one.
@@ -114,6 +118,15 @@ pub struct PollContext {
     pub seeds: Option<Vec<Url>>,
     /// Polled in addition to the seeds until the members are known. `None` keeps the present ones.
     pub fallback: Option<Vec<Url>>,
+}
+
+/// The nodes that will be the members after a recovery.
+#[derive(Clone, Debug, Default)]
+pub struct RecoveryNodes {
+    /// Their API addresses.
+    pub addresses: Vec<String>,
+    /// The IDs that their cluster may have, next to that of the polled one.
+    pub cluster_ids: Vec<String>,
 }
 
 /// How much a poll reads.

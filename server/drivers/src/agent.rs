@@ -3,6 +3,7 @@
 //! Each member reports its own view, which is kept apart from what the leader reports about the
 //! others. Changes go to the leader together with the membership revision they were decided on.
 
+mod access;
 mod answers;
 mod change;
 mod check;
@@ -25,6 +26,7 @@ use std::{
     time::Duration,
 };
 
+use access::AgentAccess;
 use async_trait::async_trait;
 use events::AgentEvents;
 use memory::ClusterMemory;
@@ -32,7 +34,7 @@ use multi_group::MultiGroup;
 use probe::{GROUP, NodeResponse};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, Driver, PollContext, RestartTest, SnapshotTarget,
+    Applied, Depth, Diagnosis, Driver, PollContext, RecoveryNodes, RestartTest, SnapshotTarget,
 };
 use quorate_model::{
     Action, Kind, MemberId, NodeProbe, Observation, PortState, RecoveryOperation, Step, Thresholds,
@@ -50,6 +52,7 @@ use crate::{
         lineage::former_urls,
         notes::client_certificate,
         polling::poll_nodes,
+        pulse::has_time,
         recovery::{complete_probe, decide, status_wait},
         replacement::{Decision, Replacement},
         replication::storing,
@@ -62,13 +65,15 @@ use crate::{
 pub struct Agent {
     connection: ConnectionSettings,
     client: Client,
-    memory: Mutex<ClusterMemory>,
+    memory: Arc<Mutex<ClusterMemory>>,
+    /// That of the whole program, also in the driver of a single group.
+    access: Arc<AgentAccess>,
     timeouts: AdaptiveTimeout,
     followers: Followers<AgentEvents>,
     /// The Raft group to poll. In a program with many groups, each group has its own driver.
     group: String,
     /// `None` in the driver of a single group.
-    multi_group: Option<MultiGroup>,
+    multi_group: Option<Arc<MultiGroup>>,
 }
 
 impl Agent {
@@ -84,8 +89,15 @@ impl Agent {
         let client = Client::new(&connection)?;
         let mut memory = ClusterMemory::new(address_book);
         memory.cluster_id.clone_from(&connection.cluster_id);
+        let access = Arc::new(AgentAccess {
+            client: client.clone(),
+            memory: Arc::new(Mutex::new(memory)),
+            multi_group: Arc::new(MultiGroup::new(Thresholds::default().lag_warn)),
+        });
+        let policy = Arc::downgrade(&access);
+        client.connections().set_credential_policy(policy);
         Ok(Arc::new(Self {
-            memory: Mutex::new(memory),
+            memory: Arc::clone(&access.memory),
             timeouts: AdaptiveTimeout::default(),
             followers: Followers::new(AgentEvents {
                 client: client.clone(),
@@ -95,7 +107,8 @@ impl Agent {
             client,
             connection,
             group: GROUP.to_owned(),
-            multi_group: Some(MultiGroup::new(Thresholds::default().lag_warn)),
+            multi_group: Some(Arc::clone(&access.multi_group)),
+            access,
         }))
     }
 
@@ -108,6 +121,8 @@ impl Agent {
         let lineage = &context.lineage;
         let mut memory = self.memory();
         memory.cluster_id = memory.cluster_id.take().or(lineage.cluster_id.clone());
+        let has_reached_member = !context.addresses.urls().is_empty();
+        memory.recipients.recall(lineage, has_reached_member);
         let address_book = &mut memory.address_book;
         address_book.update_from(context);
         // The lineage has the addresses as agents reported them, unchecked.
@@ -180,8 +195,12 @@ impl Agent {
             let left = end.saturating_duration_since(Instant::now());
             self.poll_node(url, depth, self.connection.status_timeout.min(left))
         };
-        let responses =
-            poll_nodes(targets, probe, |responses| self.memory().learn(responses)).await;
+        let poll = || poll_nodes(targets, probe, |responses| self.memory().learn(responses));
+        let mut responses = poll().await;
+        if self.memory().learn_recipients(&responses) && has_time(end.into_std()) {
+            responses = poll().await;
+            self.memory().learn_recipients(&responses);
+        }
         responses
             .into_iter()
             .map(|response| (response.url.clone(), response))
@@ -323,7 +342,8 @@ impl Driver for Agent {
         Some(Arc::new(Self {
             connection: self.connection.clone(),
             client: self.client.clone(),
-            memory: Mutex::new(memory),
+            memory: Arc::new(Mutex::new(memory)),
+            access: Arc::clone(&self.access),
             timeouts: AdaptiveTimeout::default(),
             followers: Followers::new(self.followers.source.clone()),
             group: group.to_owned(),
@@ -352,6 +372,14 @@ impl Driver for Agent {
 
     async fn test_restart(&self, _test: RestartTest) -> bool {
         false
+    }
+
+    fn admit(&self, nodes: &RecoveryNodes) {
+        let memory = self.access.memory.lock();
+        memory
+            .unwrap_or_else(PoisonError::into_inner)
+            .recipients
+            .admit(nodes);
     }
 
     async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}

@@ -9,6 +9,7 @@
 //! - `node`: the response of one node; the leader and the membership according to all responses
 //! - `observation`: merges the responses into an observation
 //! - `cluster`, `address_book`: what is remembered between polls
+//! - `recipients`: which nodes may get the credential
 //! - `adaptive_timeout`, `silent_nodes`: how long and how often members that do not answer are polled
 //! - `background`: readings that are too slow for a poll
 //! - `peer_ports`: when the certificates at the Raft addresses end
@@ -41,6 +42,7 @@ pub(crate) mod polled_driver;
 pub(crate) mod polling;
 pub(crate) mod pulse;
 pub(crate) mod recent;
+pub(crate) mod recipients;
 pub(crate) mod recovery;
 pub(crate) mod replacement;
 pub(crate) mod replication;

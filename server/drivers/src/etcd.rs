@@ -13,6 +13,7 @@ mod contact;
 mod disk;
 mod etcd_error;
 mod heartbeats;
+mod identity;
 mod late_status;
 mod leader;
 mod new_members;
@@ -57,7 +58,7 @@ use crate::{
         cluster::Cluster,
         metrics_page,
     },
-    http::{Connections, Http2},
+    http::{Connections, Http2, NodeIdentity, RequestError},
 };
 
 /// A connection to one etcd cluster.
@@ -108,6 +109,15 @@ impl Backend for Etcd {
         self.pages.client.connections()
     }
 
+    async fn read_identity(
+        &self,
+        url: &Url,
+        _certificate: Option<&[u8]>,
+        wait: Duration,
+    ) -> Result<NodeIdentity, RequestError> {
+        self.read_own_identity(url, wait).await
+    }
+
     async fn probe(&self, url: Url, expected: Option<MemberId>, wait: Duration) -> NodeResponse {
         let until = Instant::now() + wait;
         let mut attempts = self.attempts(&url);
@@ -125,7 +135,7 @@ impl Backend for Etcd {
 
     async fn pulse(&self, last: &NodeResponse, wait: Duration) -> NodeResponse {
         // The status alone does not show what is wrong with an address.
-        if matches!(last.answer, Answer::InvalidResponse(_)) {
+        if matches!(last.answer, Answer::InvalidResponse(_)) || last.withheld.is_some() {
             return self
                 .probe_node(last.url.clone(), last.expected.clone(), wait)
                 .await;
@@ -182,12 +192,12 @@ impl Backend for Etcd {
         self.session.forget();
     }
 
-    /// Former voters reject the token of the recovered cluster, and then report no cluster ID.
+    /// Former voters refuse a caller without a token, and then report no cluster ID.
     fn classify(&self, state: &mut State<Self>, responses: &mut [NodeResponse]) {
         let address_book = &state.address_book;
         for node in responses
             .iter_mut()
-            .filter(|node| node.reported.needs_token)
+            .filter(|node| node.reported.needs_token || node.withheld.is_some())
         {
             if node.cluster_id.is_none() && address_book.foreign().contains(&node.url) {
                 node.cluster_id = address_book.former_cluster_id().map(str::to_owned);

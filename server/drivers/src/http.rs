@@ -1,6 +1,6 @@
 //! The HTTP client for all backends: TLS with private authorities and client certificates, limits
 //! for time and size, no redirects, no proxies, no cookies. Returns responses as [`Reply`] and
-//! failures as [`RequestError`]. Does not depend on any backend.
+//! failures as [`RequestError`]. Does not depend on any backend. Requests with a credential pass `gate.rs`.
 //!
 //! A call is built, limited and sent like this:
 //!
@@ -16,6 +16,7 @@ mod address_policy;
 mod connection;
 mod connections;
 mod error;
+mod gate;
 pub(crate) mod grpc;
 mod handshake;
 mod pool;
@@ -30,6 +31,8 @@ use connections::ConnectionFactory;
 pub use connections::{Call, Reply, Stream};
 pub(crate) use connections::{Connections, RequestKind};
 pub use error::RequestError;
+pub(crate) use gate::CredentialPolicy;
+pub use gate::NodeIdentity;
 pub(crate) use handshake::read_certificate;
 use http::Method;
 pub(crate) use pool::Budget;
@@ -37,7 +40,6 @@ use quorate_driver_api::parse_origin;
 use quorate_model::Note;
 use serde_json::Value;
 pub(crate) use servers::{ServerFacts, ends_soon};
-pub use tls::TlsError;
 use url::{Host, Url};
 
 use crate::{ConnectError, ConnectionSettings};
@@ -76,14 +78,25 @@ impl Client {
         self.reads.call(Method::GET, url)
     }
 
-    /// A read for which the backend requires POST.
-    pub fn read_post(&self, url: &Url, body: &Value) -> Call {
-        self.reads.call(Method::POST, url).body(body)
+    /// A read for [`CredentialPolicy::read_identity`].
+    pub(crate) fn get_identity(&self, url: &Url) -> Call {
+        self.reads.for_identities().call(Method::GET, url)
     }
 
-    /// A read for which the backend requires a POST form, as in OAuth.
+    /// A read for which the backend requires POST. Logins are such reads, so it counts as a request with a credential.
+    pub fn read_post(&self, url: &Url, body: &Value) -> Call {
+        self.reads
+            .with_credential()
+            .call(Method::POST, url)
+            .body(body)
+    }
+
+    /// A read for which the backend requires a POST form, as in OAuth. It counts as a request with a credential.
     pub fn read_form(&self, url: &Url, fields: &[(&str, &str)]) -> Call {
-        self.reads.call(Method::POST, url).form(fields)
+        self.reads
+            .with_credential()
+            .call(Method::POST, url)
+            .form(fields)
     }
 
     /// A change, on a new connection: if connecting fails, the change was certainly not sent (see

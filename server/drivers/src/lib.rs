@@ -109,7 +109,7 @@ pub enum ConnectError {
     Certificates {
         cluster: String,
         #[source]
-        source: http::TlsError,
+        source: quorate_net::TlsError,
     },
     #[error(transparent)]
     Source(#[from] discovery::SeedError),

@@ -57,7 +57,7 @@ use crate::{
         background::Background,
         cluster::Cluster,
     },
-    http::{Client, Connections, RequestError},
+    http::{Client, Connections, NodeIdentity, RequestError},
 };
 
 /// A connection to one OpenBao or Vault cluster.
@@ -162,6 +162,15 @@ impl Backend for Openbao {
 
     fn connections(&self) -> &Connections {
         self.client.connections()
+    }
+
+    async fn read_identity(
+        &self,
+        url: &Url,
+        _certificate: Option<&[u8]>,
+        wait: Duration,
+    ) -> Result<NodeIdentity, RequestError> {
+        self.node(url, wait).read_identity().await
     }
 
     async fn probe(&self, url: Url, expected: Option<MemberId>, wait: Duration) -> NodeResponse {

@@ -50,7 +50,7 @@ use crate::{
         notes::quote_member_errors,
         polling,
     },
-    http::{Client, Connections},
+    http::{Client, Connections, NodeIdentity, RequestError},
 };
 
 /// A controller that still has its leader after this time has received data from it in the meantime:
@@ -106,6 +106,23 @@ impl Backend for Openziti {
 
     fn connections(&self) -> &Connections {
         self.controllers.client.connections()
+    }
+
+    /// A controller shows its identity only in its certificate, and not on every listener.
+    async fn read_identity(
+        &self,
+        _url: &Url,
+        certificate: Option<&[u8]>,
+        _wait: Duration,
+    ) -> Result<NodeIdentity, RequestError> {
+        let identity = certificate.and_then(identity::Identity::of);
+        Ok(
+            identity.map_or_else(NodeIdentity::default, |identity| NodeIdentity {
+                cluster_id: Some(identity.domain),
+                member: Some(identity.id),
+                is_active: true,
+            }),
+        )
     }
 
     async fn probe(&self, url: Url, expected: Option<MemberId>, wait: Duration) -> NodeResponse {

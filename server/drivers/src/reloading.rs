@@ -18,8 +18,8 @@ use files::{Connected, CreateDriver, Files};
 use parking_lot::{Mutex, RwLock};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, Driver, Exchange, MemberAddresses, PollContext, RestartTest,
-    SnapshotTarget,
+    Applied, Depth, Diagnosis, Driver, Exchange, MemberAddresses, PollContext, RecoveryNodes,
+    RestartTest, SnapshotTarget,
 };
 use quorate_model::{
     Kind, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
@@ -248,6 +248,12 @@ impl Driver for ReloadingDriver {
                 address: api_address.to_owned(),
                 ..NodeProbe::default()
             },
+        }
+    }
+
+    fn admit(&self, nodes: &RecoveryNodes) {
+        if let Some(driver) = self.driver() {
+            driver.admit(nodes);
         }
     }
 

@@ -9,12 +9,14 @@ use std::{
 };
 
 use object_store::{
-    Certificate, ClientOptions, ObjectStore, ObjectStoreScheme, RetryConfig,
+    ClientConfigKey, ClientOptions, ObjectStore, ObjectStoreScheme, RetryConfig,
     aws::{AmazonS3Builder, Checksum},
     azure::MicrosoftAzureBuilder,
+    client::{HttpClient, HttpConnector},
     gcp::GoogleCloudStorageBuilder,
 };
 use quorate_model::ClusterSelector;
+use quorate_net::{TlsSettings, client_builder};
 use url::Url;
 
 use crate::{Storage, StorageError, folder::Folder};
@@ -74,8 +76,6 @@ impl StorageSettings {
             let store = Folder::open(&folder).map_err(StorageError::file(&folder))?;
             return Ok(Storage::new(Arc::new(store), "".into()));
         }
-        // Fails only if the provider is installed already.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         Ok(Storage::new(self.cloud()?, root))
     }
 
@@ -90,7 +90,14 @@ impl StorageSettings {
     }
 
     fn cloud(&self) -> Result<Arc<dyn ObjectStore>, StorageError> {
-        let (url, options) = (self.url.as_str(), self.client_options()?);
+        let url = self.url.as_str();
+        let is_plain = |endpoint: &Url| endpoint.scheme() == "http";
+        let options =
+            ClientOptions::new().with_allow_http(self.endpoint.as_ref().is_some_and(is_plain));
+        let ca_pem = self.ca_file.as_deref().map(text).transpose()?;
+        let connector = Connector {
+            ca_pem: ca_pem.unwrap_or_default(),
+        };
         let retry = RetryConfig {
             max_retries: RETRIES,
             retry_timeout: RETRY_TIMEOUT,
@@ -105,6 +112,7 @@ impl StorageSettings {
                 let mut google = GoogleCloudStorageBuilder::from_env()
                     .with_url(url)
                     .with_client_options(options)
+                    .with_http_connector(connector)
                     .with_retry(retry);
                 if let Some(endpoint) = endpoint {
                     google = google.with_base_url(&endpoint);
@@ -118,6 +126,7 @@ impl StorageSettings {
                 let mut azure = MicrosoftAzureBuilder::from_env()
                     .with_url(url)
                     .with_client_options(options)
+                    .with_http_connector(connector)
                     .with_retry(retry);
                 if let Some(endpoint) = endpoint {
                     azure = azure.with_endpoint(endpoint);
@@ -134,6 +143,7 @@ impl StorageSettings {
                 let mut s3 = AmazonS3Builder::from_env()
                     .with_url(url)
                     .with_client_options(options)
+                    .with_http_connector(connector)
                     .with_retry(retry)
                     // Required by buckets with object lock.
                     .with_checksum_algorithm(Checksum::SHA256);
@@ -154,20 +164,32 @@ impl StorageSettings {
         };
         Ok(store)
     }
+}
 
-    fn client_options(&self) -> Result<ClientOptions, StorageError> {
-        let is_plain = |endpoint: &Url| endpoint.scheme() == "http";
-        let mut options = ClientOptions::new()
-            .with_connect_timeout(CONNECT_TIMEOUT)
-            .with_timeout(REQUEST_TIMEOUT)
-            .with_allow_http(self.endpoint.as_ref().is_some_and(is_plain));
-        if let Some(file) = &self.ca_file {
-            let certificates = Certificate::from_pem_bundle(text(file)?.as_bytes());
-            for certificate in certificates.map_err(StorageError::settings)? {
-                options = options.with_root_certificate(certificate);
-            }
-        }
-        Ok(options)
+/// Creates the clients for a storage, and for the service that provides its credentials.
+#[derive(Debug)]
+struct Connector {
+    ca_pem: String,
+}
+
+impl HttpConnector for Connector {
+    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        let allows_http = options.get_config_value(&ClientConfigKey::AllowHttp);
+        let build = || -> Result<_, Box<dyn std::error::Error + Send + Sync>> {
+            let tls = TlsSettings {
+                ca_pem: self.ca_pem.as_bytes(),
+                ..TlsSettings::default()
+            };
+            let builder = client_builder(&tls)?
+                .https_only(allows_http.as_deref() != Some("true"))
+                .connect_timeout(CONNECT_TIMEOUT)
+                .timeout(REQUEST_TIMEOUT);
+            Ok(HttpClient::new(builder.build()?))
+        };
+        build().map_err(|source| object_store::Error::Generic {
+            store: "HTTP client",
+            source,
+        })
     }
 }
 

@@ -235,11 +235,10 @@ impl Sandbox {
     /// A client of the socket `name` in the working directory. It connects once [`Self::wait_for`] has found that.
     pub(super) fn client(&mut self, name: &'static str) -> Result<reqwest::Client, RestoreError> {
         self.socket = Some(name);
-        let builder = reqwest::Client::builder()
+        let builder = quorate_net::client_builder(&quorate_net::TlsSettings::default())
+            .map_err(io::Error::other)?
             .unix_socket(self.work.with_file_name(name))
             .no_proxy()
-            .tls_certs_only([])
-            .redirect(reqwest::redirect::Policy::none())
             .pool_max_idle_per_host(0)
             .timeout(self.timeout);
         Ok(builder.build().map_err(io::Error::other)?)

@@ -1,20 +1,20 @@
 //! Requests to identity providers: without redirects, and with a limited size of responses.
 
-use std::time::Duration;
+use std::{io, time::Duration};
 
-use reqwest::{Client, Response, redirect::Policy};
+use quorate_net::{TlsSettings, client_builder};
+use reqwest::{Client, Response};
 
 /// A client whose requests may take up to `timeout`.
-pub fn client(timeout: Duration) -> reqwest::Result<Client> {
-    // Fails only if the provider is installed already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    Client::builder()
-        .redirect(Policy::none())
+pub fn client(timeout: Duration) -> io::Result<Client> {
+    client_builder(&TlsSettings::default())
+        .map_err(io::Error::other)?
         .timeout(timeout)
         // Requests are seconds or minutes apart, which is when servers close idle connections. A
         // request on a closing connection is lost, and the sign-in with it.
         .pool_max_idle_per_host(0)
         .build()
+        .map_err(io::Error::other)
 }
 
 /// The body of a response; `None` if it has more than `limit` bytes.

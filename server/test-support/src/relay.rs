@@ -3,7 +3,7 @@
 use std::{
     net::{Ipv4Addr, SocketAddr},
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, Mutex},
 };
 
 use quorate_test_base::tools;
@@ -12,7 +12,7 @@ use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
 };
 use tokio::{
-    io::copy_bidirectional,
+    io::{AsyncReadExt as _, AsyncWriteExt as _, copy, copy_bidirectional},
     net::{TcpListener, TcpStream},
     task::{AbortHandle, JoinSet},
 };
@@ -72,6 +72,78 @@ pub fn tls_file(name: &str) -> PathBuf {
 }
 
 impl Drop for Relay {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+/// Forwards all connections until it is dropped, and records what clients send.
+pub struct RecordingRelay {
+    pub address: String,
+    received: Arc<Mutex<Vec<u8>>>,
+    task: AbortHandle,
+}
+
+impl RecordingRelay {
+    /// Both are URLs with `http://`.
+    pub async fn start(listen: &str, server: &str) -> Self {
+        let socket = |url: &str| url.trim_start_matches("http://").to_owned();
+        let listener = TcpListener::bind(socket(listen)).await.unwrap();
+        let address = format!("http://{}", listener.local_addr().unwrap());
+        let (server, received) = (socket(server), Arc::<Mutex<Vec<u8>>>::default());
+        let record = Arc::clone(&received);
+        let task = tokio::spawn(async move {
+            let mut connections = JoinSet::new();
+            while let Ok((client, _)) = listener.accept().await {
+                connections.spawn(forward_and_record(
+                    client,
+                    server.clone(),
+                    Arc::clone(&record),
+                ));
+            }
+        });
+        Self {
+            address,
+            received,
+            task: task.abort_handle(),
+        }
+    }
+
+    /// How often clients have sent `text`.
+    pub fn count(&self, text: &str) -> usize {
+        String::from_utf8_lossy(&self.received.lock().unwrap())
+            .matches(text)
+            .count()
+    }
+
+    pub fn clear(&self) {
+        self.received.lock().unwrap().clear();
+    }
+}
+
+async fn forward_and_record(
+    mut client: TcpStream,
+    server: String,
+    received: Arc<Mutex<Vec<u8>>>,
+) -> std::io::Result<()> {
+    let mut upstream = TcpStream::connect(server).await?;
+    let (mut from_client, mut to_client) = client.split();
+    let (mut from_server, mut to_server) = upstream.split();
+    let requests = async {
+        let mut buffer = vec![0; 65_536];
+        while let length @ 1.. = from_client.read(&mut buffer).await? {
+            received.lock().unwrap().extend(&buffer[..length]);
+            to_server.write_all(&buffer[..length]).await?;
+        }
+        Ok(())
+    };
+    tokio::select! {
+        sent = requests => sent,
+        answered = copy(&mut from_server, &mut to_client) => answered.map(drop),
+    }
+}
+
+impl Drop for RecordingRelay {
     fn drop(&mut self) {
         self.task.abort();
     }

@@ -56,7 +56,7 @@ fn issues() -> Vec<String> {
         NoAuthentication, MissingPermission, CredentialExpires, CertificateExpires,
         StoreNearlyFull, ClockSkew, ClockUnconfirmed, DataDiffers, VersionsDiffer, LeadershipUnstable,
         RemovalScheduled, RemovedAutomatically, LocalRaftAddress, CredentialEnded, LoginFailed,
-        MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed,
+        MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed, SeedsOutdated,
         MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused, ApprovalNeeded, WorkUnreadable,
         PolicyActs, PolicyWaits, PolicyConflict,
         CannotRestart, ProductsDiffer, RaftAddressUnreachable, LinkDown,
@@ -81,7 +81,7 @@ fn driver_notes() -> Vec<String> {
         PlainHttp, NoAuthentication, RemovedStillRunning, ViewsDiffer, BackendUnhealthy,
         UnhealthyMembers, SealUnusable, ForcesNewCluster,
         MissingPermission, CredentialExpires, CredentialEnded, LoginFailed, ClientCertificateExpires,
-        RemovalScheduled, TwoClusters, ClusterReplaced, Alarm, SourceFailed, InvalidResponse, MaybeNoMember,
+        RemovalScheduled, TwoClusters, ClusterReplaced, Alarm, SourceFailed, SeedsOutdated, InvalidResponse, MaybeNoMember,
         LeftOutside, SeveralLeaders, FormerVoter, BackendError, EvidenceMissing, RemovesSilentMembers,
         Discovered, ManualUnseal, SealUntested, CredentialUnreadable,
     );

@@ -50,6 +50,7 @@ mod older_client;
 mod open_connections;
 mod openapi;
 mod openziti;
+mod outgoing;
 mod password_guessing;
 mod plans;
 mod pod;

@@ -9,6 +9,7 @@ mod attacks;
 mod bad_day;
 mod chart;
 mod connect;
+mod credentials;
 mod emulated;
 mod etcd;
 mod hashicorp_raft;

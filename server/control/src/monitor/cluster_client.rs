@@ -129,6 +129,11 @@ impl ClusterClient {
         self.driver.probe(api_address, deadline).await
     }
 
+    /// See [`Driver::admit`].
+    pub(crate) fn admit(&self, nodes: &quorate_driver_api::RecoveryNodes) {
+        self.driver.admit(nodes);
+    }
+
     /// See [`Driver::log_in_at`].
     pub(crate) async fn log_in_at(&self, api_address: &str, deadline: Duration) {
         self.driver.log_in_at(api_address, deadline).await;

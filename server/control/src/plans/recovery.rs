@@ -84,18 +84,31 @@ pub(crate) fn in_situation<T>(
 
 /// What the nodes of a recovery report now; empty for other plans.
 pub(super) async fn probes(plan: &Plan, monitor: &ClusterMonitor) -> Vec<NodeProbe> {
-    let nodes = plan
-        .recovery
-        .iter()
-        .flat_map(|recovery| recovery.members.iter().chain(&recovery.retired));
+    let Some(recovery) = &plan.recovery else {
+        return Vec::new();
+    };
+    // Retired nodes must not get the credentials.
+    let members = recovery.members.iter();
+    let new_id = match &recovery.proof {
+        quorate_model::RecoveryProof::ClusterId(id) => Some(id),
+        _ => None,
+    };
+    let ids = [
+        new_id,
+        recovery.cluster_id.as_ref(),
+        recovery.way_back.cluster_id.as_ref(),
+    ];
+    let admitted = quorate_driver_api::RecoveryNodes {
+        addresses: members
+            .filter_map(|member| member.api_address.clone())
+            .collect(),
+        cluster_ids: ids.into_iter().flatten().cloned().collect(),
+    };
+    monitor.client.admit(&admitted);
+    let nodes = recovery.members.iter().chain(&recovery.retired);
     let addresses = nodes.filter_map(|node| node.api_address.as_deref());
     let probes = join_all(addresses.map(|address| monitor.client.probe(address, PROBE_WITHIN)));
-    // Retired nodes must not get the credentials.
-    let addresses = plan
-        .recovery
-        .iter()
-        .flat_map(|recovery| &recovery.members)
-        .filter_map(|member| member.api_address.as_deref());
+    let addresses = admitted.addresses.iter();
     let logins = join_all(addresses.map(|address| monitor.client.log_in_at(address, PROBE_WITHIN)));
     tokio::join!(probes, logins).0
 }

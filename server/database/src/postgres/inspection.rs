@@ -1,10 +1,6 @@
 //! What an operator should know of a server before Quorate relies on it.
 
-use std::net::IpAddr;
-
-use sqlx::postgres::{PgConnectOptions, PgSslMode};
-
-use super::CONNECT_TIMEOUT;
+use super::{CONNECT_TIMEOUT, tunnel::is_local};
 use crate::{Postgres, connection::within, query_as, schema};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +22,8 @@ impl Postgres {
     /// # Errors
     /// Those of [`Postgres::connect`].
     pub async fn inspect(&self) -> sqlx::Result<PostgresFacts> {
-        let is_exposed = is_exposed(&self.options()?);
+        // With verified TLS, the options name the socket of the tunnel.
+        let is_exposed = !is_local(&self.options()?);
         let mut connection = self.connect().await?;
         within(CONNECT_TIMEOUT, async move {
             let facts = query_as(
@@ -47,40 +44,5 @@ impl Postgres {
             })
         })
         .await
-    }
-}
-
-/// `verify-ca` is not enough: the system's authorities certify anybody's server. With `sslrootcert`, the options
-/// name the socket of the tunnel.
-fn is_exposed(options: &PgConnectOptions) -> bool {
-    let host = options.get_host();
-    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
-    let is_local = options.get_socket().is_some()
-        || host.starts_with('/')
-        || host == "localhost"
-        || address.is_ok_and(|address| address.is_loopback());
-    !is_local && !matches!(options.get_ssl_mode(), PgSslMode::VerifyFull)
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-
-    #[test]
-    fn remote_server_needs_a_verified_certificate() {
-        for (url, is_exposed) in [
-            ("postgres://db.example/q", true),
-            ("postgres://db.example/q?sslmode=require", true),
-            ("postgres://db.example/q?sslmode=verify-full", false),
-            ("postgres://127.0.0.1/q", false),
-            ("postgres://[::1]/q", false),
-            ("postgres:///q?host=/run/postgresql", false),
-        ] {
-            assert_eq!(
-                super::is_exposed(&url.parse().unwrap()),
-                is_exposed,
-                "{url}"
-            );
-        }
     }
 }

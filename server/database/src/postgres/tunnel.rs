@@ -1,34 +1,31 @@
-//! TLS to a server whose URL has `sslrootcert`. sqlx would also trust the system's authorities, and takes
-//! neither a TLS configuration nor a stream. So it connects to a socket of this process, which leads to the
-//! server once that has a certificate of this authority.
+//! Verified TLS to a server. sqlx has its own rules for certificates, and takes neither a TLS configuration nor a
+//! stream. So it connects to a socket of this process, which leads to the server once its certificate is trusted.
 
 use std::{
     collections::BTreeMap,
     error::Error,
     io,
+    net::IpAddr,
     os::{linux::net::SocketAddrExt as _, unix::net},
     sync::{Arc, Mutex, PoisonError},
 };
 
+use quorate_net::{NameCheck, TlsSettings};
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpStream, UnixListener, UnixStream},
 };
-use tokio_rustls::{
-    TlsConnector,
-    client::TlsStream,
-    rustls::{
-        ClientConfig, RootCertStore,
-        crypto::ring,
-        pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject as _},
-    },
-};
+use tokio_rustls::{TlsConnector, client::TlsStream, rustls::pki_types::ServerName};
 use url::Url;
 
 use super::CONNECT_TIMEOUT;
 
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
+const NO_TLS: &str = "the server offers no TLS. Set ssl = on in postgresql.conf. If something else protects this \
+    connection, put sslmode=disable into the URL, without sslrootcert";
+const NOT_TRUSTED: &str = "Add sslrootcert=FILE to the URL, with the server's certificate or that of its authority. \
+    If the certificate lacks this host name, also set sslmode=verify-ca";
 
 /// The names of the sockets. They last as long as the process, which has one runtime after the other.
 static OPEN: Mutex<BTreeMap<Tunnel, String>> = Mutex::new(BTreeMap::new());
@@ -38,13 +35,15 @@ static OPEN: Mutex<BTreeMap<Tunnel, String>> = Mutex::new(BTreeMap::new());
 pub(super) struct Tunnel {
     host: String,
     port: u16,
-    authority: String,
+    /// Without one, the system's authorities count.
+    authority: Option<String>,
+    accepts_any_name: bool,
     /// The files of the client certificate and its key.
     identity: Option<(String, String)>,
 }
 
 impl Tunnel {
-    /// `None` without an authority, and for a local socket.
+    /// `None` if the server is not verified: it is on this machine, or the URL asks for a weaker `sslmode`.
     pub(super) fn of(url: &Url, options: &PgConnectOptions) -> Option<Self> {
         let setting = |name: &str| {
             let own = url.query_pairs().filter(|(key, _)| key == name).last();
@@ -54,10 +53,16 @@ impl Tunnel {
         if options.get_socket().is_some() || options.get_host().starts_with('/') {
             return None;
         }
-        Some(Self {
+        let authority = setting("sslrootcert");
+        let mode = options.get_ssl_mode();
+        let is_verified = authority.is_some()
+            || matches!(mode, PgSslMode::VerifyCa | PgSslMode::VerifyFull)
+            || (setting("sslmode").is_none() && !is_local(options));
+        is_verified.then(|| Self {
             host: options.get_host().trim_matches(['[', ']']).to_owned(),
             port: options.get_port(),
-            authority: setting("sslrootcert")?,
+            authority: authority.filter(|file| file != "system"),
+            accepts_any_name: matches!(mode, PgSslMode::VerifyCa),
             identity: setting("sslcert").zip(setting("sslkey")),
         })
     }
@@ -133,35 +138,75 @@ impl Tunnel {
     }
 
     async fn connect(&self) -> Result<TlsStream<TcpStream>, Box<dyn Error + Send + Sync>> {
-        let certificates = |file: &str| {
-            let read = CertificateDer::pem_file_iter(file)
-                .and_then(Iterator::collect::<Result<Vec<_>, _>>);
-            read.map_err(|error| format!("cannot read {file}: {error}"))
+        let read = |file: &String| {
+            std::fs::read_to_string(file).map_err(|error| format!("cannot read {file}: {error}"))
         };
-        let mut authorities = RootCertStore::empty();
-        for authority in certificates(&self.authority)? {
-            authorities.add(authority)?;
-        }
-        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(authorities);
-        let config = match &self.identity {
-            Some((chain, file)) => {
-                let key = PrivateKeyDer::from_pem_file(file)
-                    .map_err(|_| format!("cannot read a private key from {file}"))?;
-                config.with_client_auth_cert(certificates(chain)?, key)?
-            }
-            None => config.with_no_client_auth(),
+        let ca_pem = self.authority.as_ref().map(read).transpose()?;
+        let client_pem = match &self.identity {
+            Some((chain, key)) => Some(format!("{}\n{}", read(chain)?, read(key)?)),
+            None => None,
         };
+        let settings = TlsSettings {
+            ca_pem: ca_pem.as_deref().unwrap_or_default().as_bytes(),
+            ignores_system: ca_pem.is_some(),
+            name_check: if self.accepts_any_name {
+                NameCheck::AnyOfOwnAuthority
+            } else {
+                NameCheck::HostOrCommonName
+            },
+            client_pem: client_pem.as_deref(),
+        };
+        let config = settings.client_config(&[])?;
         let mut stream = TcpStream::connect((self.host.as_str(), self.port)).await?;
         stream.set_nodelay(true)?;
         stream.write_all(&SSL_REQUEST).await?;
         if stream.read_u8().await? != b'S' {
-            return Err("the server offers no TLS, which sslrootcert requires".into());
+            return Err(NO_TLS.into());
         }
         let name = ServerName::try_from(self.host.clone())?;
-        Ok(TlsConnector::from(Arc::new(config))
-            .connect(name, stream)
-            .await?)
+        let connector = TlsConnector::from(Arc::new(config));
+        let connected = connector.connect(name, stream).await;
+        Ok(connected.map_err(|error| format!("{error}. {NOT_TRUSTED}"))?)
+    }
+}
+
+/// Whether the connection stays on this machine.
+pub(super) fn is_local(options: &PgConnectOptions) -> bool {
+    let host = options.get_host();
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    options.get_socket().is_some()
+        || host.starts_with('/')
+        || host == "localhost"
+        || address.is_ok_and(|address| address.is_loopback())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use sqlx::ConnectOptions as _;
+
+    use super::*;
+
+    #[test]
+    fn remote_server_is_verified_unless_the_url_says_otherwise() {
+        for (url, is_verified) in [
+            ("postgres://db.example/q", true),
+            ("postgres:///q?host=db.example", true),
+            ("postgres://db.example/q?sslmode=verify-ca", true),
+            ("postgres://db.example/q?sslmode=require", false),
+            (
+                "postgres://db.example/q?sslmode=require&sslrootcert=a",
+                true,
+            ),
+            ("postgres://127.0.0.1/q?sslmode=verify-full", true),
+            ("postgres://127.0.0.1/q", false),
+            ("postgres://[::1]/q", false),
+            ("postgres:///q?host=/run/postgresql", false),
+        ] {
+            let parsed = Url::parse(url).unwrap();
+            let tunnel = Tunnel::of(&parsed, &PgConnectOptions::from_url(&parsed).unwrap());
+            assert_eq!(tunnel.is_some(), is_verified, "{url}");
+        }
     }
 }

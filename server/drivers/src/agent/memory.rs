@@ -11,6 +11,7 @@ use crate::{
         address_book::AddressBook,
         node::own,
         notes::DifferingViews,
+        recipients::{KnownCluster, Recipients},
         replacement::{Replacement, Successor},
     },
     http::{may_follow, origin},
@@ -22,6 +23,7 @@ pub(super) struct ClusterMemory {
     /// `None` until a node has reported one.
     pub cluster_id: Option<String>,
     pub replacement: Replacement,
+    pub recipients: Recipients,
     /// The last reported membership.
     pub membership: Option<Membership>,
     pub capabilities: Vec<Capability>,
@@ -38,6 +40,7 @@ impl ClusterMemory {
             address_book,
             cluster_id: None,
             replacement: Replacement::default(),
+            recipients: Recipients::default(),
             membership: None,
             capabilities: Vec::new(),
             program: None,
@@ -53,6 +56,19 @@ impl ClusterMemory {
         self.replacement = Replacement::default();
         self.membership = None;
         self.address_book.forget_members(successor.addresses);
+        self.recipients.forget_members();
+    }
+
+    pub fn known_cluster(&self) -> KnownCluster {
+        self.address_book
+            .known_cluster(self.cluster_id.as_deref(), self.membership.as_ref())
+    }
+
+    /// Returns whether an agent that got no token in this poll would get it now.
+    pub fn learn_recipients(&mut self, responses: &[NodeResponse]) -> bool {
+        let known = self.known_cluster();
+        self.recipients.learn(&known, responses);
+        self.recipients.allows_any_withheld(&known, responses)
     }
 
     /// All addresses to poll.

@@ -447,6 +447,20 @@ impl MultiGroup {
                     self.record_failure(&response.url, response.at, &why);
                 }
             }
+            Err(RequestError::Withheld(identity)) => {
+                let foreign = identity
+                    .cluster_id
+                    .clone()
+                    .map(|id| (response.url.clone(), id));
+                self.state().foreign.extend(foreign);
+                if self.known_host(&response.url).member.is_some() {
+                    self.record_failure(
+                        &response.url,
+                        response.at,
+                        &RequestError::Withheld(identity),
+                    );
+                }
+            }
             Err(_) if self.may_be_gone(agent, &response.url) => {}
             Err(why) => self.record_failure(&response.url, response.at, &why),
         }

@@ -64,6 +64,12 @@ pub(super) fn build_observation(
         leading_node(node, node.id()?, &view.membership()?, view.last_index)
     })));
     notes.extend(missing_indexes(&ours));
+    let (known, seeds) = (memory.known_cluster(), memory.address_book.seeds());
+    notes.extend(
+        memory
+            .recipients
+            .outdated_seeds(&known, seeds, responses.values()),
+    );
     let mut nodes: Vec<NodeReport> = match &membership {
         Some(membership) => {
             notes.extend(removed(membership, &ours));
@@ -159,7 +165,9 @@ fn response_of<'a>(
     id: &MemberId,
     responses: &'a BTreeMap<Url, NodeResponse>,
 ) -> Option<&'a NodeResponse> {
-    let is_member = |response: &&NodeResponse| response.id() == Some(id) && memory.is_own(response);
+    let is_member = |response: &&NodeResponse| {
+        response.id() == Some(id) && memory.is_own(response) && response.withheld.is_none()
+    };
     let at_own_address = memory.url_of(id).and_then(|url| responses.get(&url));
     // The member's own address takes priority: two processes may claim the same ID.
     at_own_address
@@ -263,16 +271,11 @@ fn two_clusters(foreign: &[&NodeResponse]) -> Option<Note> {
 fn removed(membership: &Membership, ours: &[&NodeResponse]) -> Vec<Note> {
     let running = |response: &&NodeResponse| {
         let id = response.id()?;
-        let past = response
-            .reported
-            .view
-            .as_ref()
-            .is_some_and(|view| !view.is_outside_cluster());
         let note = Note::RemovedStillRunning {
             member: id.clone(),
             address: response.address(),
         };
-        (past && membership.member(id).is_none()).then_some(note)
+        (response.answered() && membership.member(id).is_none()).then_some(note)
     };
     ours.iter().filter_map(running).collect()
 }

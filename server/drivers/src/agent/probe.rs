@@ -94,7 +94,14 @@ pub(super) async fn probe_node(
             let why = "the program does not have this group";
             NodeResponse::new(url, None, Answer::InvalidResponse(why.to_owned()))
         }
-        (Err(why), _) | (_, Err(why)) => NodeResponse::no_answer(url, None, &why),
+        (Err(why), _) | (_, Err(why)) => {
+            let mut response = NodeResponse::no_answer(url, None, &why);
+            let identity = response.withheld.as_ref();
+            if identity.is_some_and(|identity| identity.member.is_some() && !identity.is_active) {
+                response.answer = Answer::NotStarted;
+            }
+            response
+        }
     }
 }
 

@@ -40,6 +40,14 @@ impl Agent {
         );
         let (identity, view) = match (identity, view) {
             (Ok(identity), Ok(view)) => (identity, view),
+            (Err(RequestError::Withheld(identity)), _) => {
+                let is_empty = identity.member.is_some() && !identity.is_active;
+                let mut probe = crate::common::recovery::withheld_probe(*identity);
+                if is_empty {
+                    probe.state = NodeState::Empty;
+                }
+                return Some(probe);
+            }
             (Ok(identity), Err(RequestError::Status { status: 404, .. })) => {
                 let has_groups = match self.multi_group {
                     Some(_) => {

@@ -7,7 +7,7 @@ use quorate_driver_api::{MemberAddresses, PollContext};
 use quorate_model::{Member, MemberId, Membership};
 use url::Url;
 
-use super::recent::Recent;
+use super::{recent::Recent, recipients::KnownCluster};
 use crate::{ConnectError, ConnectionSettings, http, stateful_set::Pod};
 
 /// How many members with reported addresses are stored. Some clusters also report former members.
@@ -132,12 +132,48 @@ impl AddressBook {
         }
     }
 
-    /// `address`, if it is polled anyway or a member could refer to it. It may then get the credential.
+    /// `address`, if it is polled anyway or a member could refer to it.
     pub(crate) fn allowed(&self, address: &str, membership: Option<&Membership>) -> Option<Url> {
         let url = http::origin(address).ok()?;
         let known = self.targets(membership);
         let leads_there = |(known, _): &(Url, _)| *known == url || http::may_follow(known, &url);
         known.iter().any(leads_there).then_some(url)
+    }
+
+    /// The members and their addresses. Without a `membership`, those that an earlier driver knew.
+    pub(crate) fn known_cluster(
+        &self,
+        cluster_id: Option<&str>,
+        membership: Option<&Membership>,
+    ) -> KnownCluster {
+        let mut known = KnownCluster {
+            cluster_id: cluster_id.map(str::to_owned),
+            shared: self.shared.clone(),
+            listed: self.other_nodes.iter().cloned().collect(),
+            ..KnownCluster::default()
+        };
+        let Some(membership) = membership else {
+            let saved = self.saved.iter().flatten();
+            known.members = saved
+                .map(|(id, url)| (id.clone(), [url.clone()].into()))
+                .collect();
+            known
+                .shared
+                .extend(self.remembered.iter().chain(&self.adopted).cloned());
+            return known;
+        };
+        for member in &membership.members {
+            let mut urls = self.candidates(member);
+            // Quorate may not reach the reported address, and know another one by now.
+            let answered = self
+                .confirmed(&member.id)
+                .or_else(|| self.saved_url(&member.id));
+            urls.extend(answered.cloned());
+            known
+                .members
+                .insert(member.id.clone(), urls.into_iter().collect());
+        }
+        known
     }
 
     /// The seeds, then the remembered addresses.

@@ -15,7 +15,7 @@ use super::{
     cluster::{Cluster, PolledState},
     node::{NodeResponse, NodeStatus, membership_source},
 };
-use crate::http::Connections;
+use crate::http::{Connections, CredentialPolicy, NodeIdentity, RequestError};
 
 /// The response of one node of backend `B`.
 pub(crate) type Node<B> = NodeResponse<<B as Backend>::Status>;
@@ -52,6 +52,14 @@ pub(crate) trait Backend: Sized + Send + Sync {
 
     /// The connections that it reads with.
     fn connections(&self) -> &Connections;
+
+    /// As [`CredentialPolicy::read_identity`].
+    async fn read_identity(
+        &self,
+        url: &Url,
+        certificate: Option<&[u8]>,
+        wait: Duration,
+    ) -> Result<NodeIdentity, RequestError>;
 
     /// Polls the node at `url`. Must send only reads.
     async fn probe(&self, url: Url, expected: Option<MemberId>, wait: Duration) -> Node<Self>;
@@ -195,6 +203,25 @@ pub(crate) trait Backend: Sized + Send + Sync {
     /// Changes whenever the backend has sent an event, as `Driver::pushes`.
     fn pushes(&self) -> Option<watch::Receiver<u64>> {
         None
+    }
+}
+
+#[async_trait]
+impl<B: Backend> CredentialPolicy for B {
+    async fn read_identity(
+        &self,
+        url: &Url,
+        certificate: Option<&[u8]>,
+        wait: Duration,
+    ) -> Result<NodeIdentity, RequestError> {
+        Backend::read_identity(self, url, certificate, wait).await
+    }
+
+    fn allows(&self, url: &Url, identity: &NodeIdentity) -> bool {
+        let state = self.cluster().state();
+        state
+            .recipients
+            .allows(&state.known_cluster(), url, identity)
     }
 }
 

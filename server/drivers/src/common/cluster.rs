@@ -6,12 +6,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_model::{MemberId, Membership, Step};
+use quorate_model::{Member, MemberId, Membership, Step};
 use url::Url;
 
 use super::{
     adaptive_timeout::AdaptiveTimeout,
     address_book::{AddressBook, Preference},
+    recipients::{KnownCluster, Recipients},
     replacement::{Replacement, Successor},
 };
 use crate::{ConnectError, ConnectionSettings};
@@ -35,8 +36,9 @@ pub(crate) struct PolledState<M> {
     pub cluster_id: Option<String>,
     /// Another cluster that answers in place of the polled one.
     pub replacement: Replacement,
-    /// Where voters were before a forced recovery. Unlike [`AddressBook::former`], never the recovered side.
-    pub retired: Vec<Url>,
+    pub recipients: Recipients,
+    /// The voters that a forced recovery has dropped.
+    pub former_voters: Vec<Member>,
     /// The IDs that recoveries have replaced.
     pub earlier_ids: Vec<String>,
     /// The last leader.
@@ -59,7 +61,8 @@ impl<M> Cluster<M> {
             membership: None,
             cluster_id: connection.cluster_id.clone(),
             replacement: Replacement::default(),
-            retired: Vec::new(),
+            recipients: Recipients::default(),
+            former_voters: Vec::new(),
             earlier_ids: Vec::new(),
             leader: None,
             answered: BTreeSet::new(),
@@ -93,6 +96,12 @@ impl<M> PolledState<M> {
         self.membership = None;
         self.leader = None;
         self.address_book.forget_members(successor.addresses);
+        self.recipients.forget_members();
+    }
+
+    pub(crate) fn known_cluster(&self) -> KnownCluster {
+        self.address_book
+            .known_cluster(self.cluster_id.as_deref(), self.membership.as_ref())
     }
 
     /// See [`AddressBook::allowed`].

@@ -7,7 +7,7 @@ use quorate_model::{
 };
 use url::Url;
 
-use crate::http::{RequestError, ServerFacts, address_of};
+use crate::http::{NodeIdentity, RequestError, ServerFacts, address_of};
 
 /// The response from one address. `S` is what the backend's nodes report.
 #[derive(Clone, Debug)]
@@ -23,6 +23,8 @@ pub(crate) struct NodeResponse<S> {
     /// `status` is only set if `answer` does not determine it.
     pub response: ResponseDetails,
     pub at: Timestamp,
+    /// What it has shown, if that was not enough to get the credential. Its other reports then decide nothing.
+    pub withheld: Option<NodeIdentity>,
     pub reported: S,
 }
 
@@ -71,6 +73,7 @@ impl<S: Default> NodeResponse<S> {
             answer,
             response: ResponseDetails::default(),
             at: quorate_clock::now(),
+            withheld: None,
             reported: S::default(),
         }
     }
@@ -79,11 +82,28 @@ impl<S: Default> NodeResponse<S> {
     pub(crate) fn no_answer(url: Url, expected: Option<MemberId>, why: &RequestError) -> Self {
         let mut response = Self::new(url, expected, why.answer());
         response.response.status = why.response_status();
+        if let RequestError::Withheld(identity) = why {
+            response.withhold(identity);
+        }
         response
     }
 }
 
 impl<S> NodeResponse<S> {
+    /// Records that the node has shown `identity`, and got no credential.
+    pub(crate) fn withhold(&mut self, identity: &NodeIdentity) {
+        self.answer = Answer::Answered;
+        self.response.status = None;
+        self.cluster_id.clone_from(&identity.cluster_id);
+        self.confirmed_id.clone_from(&identity.member);
+        self.withheld = Some(identity.clone());
+    }
+
+    /// Whether it has answered, and is not known to be outside the cluster.
+    pub(crate) fn is_trusted(&self) -> bool {
+        self.answered() && self.withheld.is_none()
+    }
+
     /// The confirmed ID, else the expected one.
     pub(crate) fn id(&self) -> Option<&MemberId> {
         self.confirmed_id.as_ref().or(self.expected.as_ref())
@@ -151,11 +171,12 @@ pub(crate) fn find_leader<'a, S: NodeStatus>(
 ) -> Option<&'a NodeResponse<S>> {
     let named: Vec<String> = own
         .iter()
+        .filter(|node| node.withheld.is_none())
         .filter_map(|node| S::names_leader(node))
         .collect();
     let claims = own
         .iter()
-        .filter(|node| node.answered())
+        .filter(|node| node.is_trusted())
         .filter_map(|node| Some((S::leads_as(node)?, *node)));
     let leader = claims.max_by_key(|(name, node)| {
         let naming = named.iter().filter(|named| *named == name);

@@ -66,7 +66,7 @@ fn with_addresses<B: Backend>(
     own: &[&Node<B>],
     state: &State<B>,
 ) -> Membership {
-    let answering = || own.iter().filter(|node| node.answered());
+    let answering = || own.iter().filter(|node| node.is_trusted());
     for member in &mut membership.members {
         let url = state.address_book.url_of(member);
         let elsewhere = if answering().any(|node| Some(&node.url) == url.as_ref()) {
@@ -91,6 +91,10 @@ fn reports<B: Backend>(backend: &B, poll: &Poll<'_, B>) -> Vec<NodeReport> {
         let Some(id) = backend.identity(poll, node) else {
             continue;
         };
+        // What it says counts for no member.
+        if node.withheld.is_some() && poll.members().iter().any(|member| member.id == id) {
+            continue;
+        }
         let report = NodeReport {
             asked: (!B::Status::is_forwarded(node)).then(|| node.address()),
             answer: node.answer.clone(),
@@ -180,6 +184,12 @@ fn notes<B: Backend>(backend: &B, poll: &Poll<'_, B>) -> Vec<Note> {
     notes.extend(several_leaders(
         poll.responses.iter().filter_map(|node| claim(poll, node)),
     ));
+    let (known, seeds) = (poll.state.known_cluster(), poll.state.address_book.seeds());
+    notes.extend(
+        poll.state
+            .recipients
+            .outdated_seeds(&known, seeds, poll.responses),
+    );
     if let Some(membership) = poll.membership {
         notes.extend(removed(backend, poll, membership));
         notes.extend(views_differ(differing_members(poll.own, membership)));
@@ -195,18 +205,21 @@ fn claim<B: Backend>(poll: &Poll<'_, B>, node: &Node<B>) -> Option<LeadingNode> 
     if let Some(own) = B::Status::membership(node).filter(|_| node.answered()) {
         return leading_node(node, &own.voters().find(is_named)?.id, &own, index);
     }
-    // A cluster that was initialized again rejects the credential of the known one.
+    // Without the credential, it reports no configuration: it is a former voter, or of a cluster that was initialized again.
     let is_foreign = node.cluster_id.is_some() && node.cluster_id != poll.state.cluster_id;
+    let former_voters = &poll.state.former_voters;
+    let former = former_voters
+        .iter()
+        .find(is_named)
+        .filter(|_| node.withheld.is_some());
+    let member = poll.members().iter().find(is_named).filter(|_| is_foreign);
     Some(LeadingNode {
         address: node.address(),
         cluster_id: node.cluster_id.clone(),
-        member: poll
-            .members()
-            .iter()
-            .find(is_named)
-            .filter(|_| is_foreign)?
-            .clone(),
-        voters: Vec::new(),
+        member: former.or(member)?.clone(),
+        voters: former.map_or_else(Vec::new, |_| {
+            former_voters.iter().map(|voter| voter.id.clone()).collect()
+        }),
         index,
     })
 }

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use futures::future::join_all;
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, Driver, PollContext, RestartTest, SnapshotTarget,
+    Applied, Depth, Diagnosis, Driver, PollContext, RecoveryNodes, RestartTest, SnapshotTarget,
 };
 use quorate_model::{
     MemberId, NodeProbe, Note, Observation, PortState, Step, Timestamp, TrafficReport,
@@ -19,7 +19,7 @@ use url::Url;
 
 use super::{
     backend::Backend,
-    lineage::{former_urls, listening_former_voters, retired_urls},
+    lineage::{former_urls, listening_former_voters},
     metrics_page::is_same_start,
     peer_ports::PeerPorts,
     pulse::Pulse,
@@ -39,15 +39,18 @@ const EXPLAINS_WITHIN: Duration = Duration::from_millis(200);
 
 /// The driver for a backend.
 pub(crate) struct PolledDriver<B: Backend> {
-    backend: B,
+    backend: Arc<B>,
     pulse: Pulse<B>,
     peer_ports: Mutex<PeerPorts>,
     /// The first start time that was read of each member's process.
     starts: Mutex<Recent<MemberId, String>>,
 }
 
-impl<B: Backend> PolledDriver<B> {
+impl<B: Backend + 'static> PolledDriver<B> {
     pub(crate) fn new(backend: B) -> Self {
+        let backend = Arc::new(backend);
+        let policy = Arc::downgrade(&backend);
+        backend.connections().set_credential_policy(policy);
         Self {
             backend,
             pulse: Pulse::default(),
@@ -80,7 +83,12 @@ impl<B: Backend> PolledDriver<B> {
         let lineage = &context.lineage;
         let mut state = self.backend.cluster().state();
         state.cluster_id = state.cluster_id.take().or(lineage.cluster_id.clone());
-        state.retired = retired_urls(lineage);
+        let has_reached_member = !context.addresses.urls().is_empty();
+        state.recipients.recall(lineage, has_reached_member);
+        let recovery = lineage.recovery.iter();
+        state.former_voters = recovery
+            .flat_map(|recovery| recovery.former_voters.clone())
+            .collect();
         state.earlier_ids.clone_from(&lineage.earlier_ids);
         let address_book = &mut state.address_book;
         let has_new_seeds = address_book.update_from(context);
@@ -93,7 +101,7 @@ impl<B: Backend> PolledDriver<B> {
 }
 
 #[async_trait]
-impl<B: Backend> Driver for PolledDriver<B> {
+impl<B: Backend + 'static> Driver for PolledDriver<B> {
     async fn poll(&self, depth: Depth, context: &PollContext, deadline: Duration) -> Observation {
         self.update_from(context);
         let foreign = self
@@ -105,7 +113,7 @@ impl<B: Backend> Driver for PolledDriver<B> {
             .to_vec();
         let connections = self.backend.connections();
         let (mut observation, returned, listening) = tokio::join!(
-            self.pulse.poll(&self.backend, depth, deadline),
+            self.pulse.poll(&*self.backend, depth, deadline),
             self.returned_members(context, deadline),
             listening_former_voters(connections, &foreign, CONNECTS_WITHIN.min(deadline))
         );
@@ -204,6 +212,10 @@ impl<B: Backend> Driver for PolledDriver<B> {
             None => None,
         };
         complete_probe(self, api_address, reported, deadline).await
+    }
+
+    fn admit(&self, nodes: &RecoveryNodes) {
+        self.backend.cluster().state().recipients.admit(nodes);
     }
 
     async fn log_in_at(&self, api_address: &str, deadline: Duration) {

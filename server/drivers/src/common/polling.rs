@@ -15,6 +15,7 @@ use super::{
     backend::{Backend, Node, State},
     node::{NodeResponse, NodeStatus, cluster_id, differing_members, find_leader, own},
     observation,
+    pulse::has_time,
     replacement::Replacement,
 };
 
@@ -35,7 +36,11 @@ pub(crate) async fn poll<B: Backend>(backend: &B, deadline: Duration) -> Observa
 
 /// Reads everything, and updates the state.
 pub(super) async fn read<B: Backend>(backend: &B, until: Instant) -> Responses<B> {
-    let (mut responses, details) = collect_responses(backend, until).await;
+    let (mut responses, mut details) = collect_responses(backend, until).await;
+    if learn_recipients(backend, &mut responses, details.as_ref()) && has_time(until) {
+        (responses, details) = collect_responses(backend, until).await;
+        learn_recipients(backend, &mut responses, details.as_ref());
+    }
     recheck_differing_views(backend, &mut responses, until).await;
     if let (Some(details), Some(url)) = (&details, leader_url(backend, &responses))
         && let Some(leader) = responses.iter_mut().find(|node| node.url == url)
@@ -47,6 +52,19 @@ pub(super) async fn read<B: Backend>(backend: &B, until: Instant) -> Responses<B
     learn(backend, &mut state, &mut responses, details.as_ref());
     drop(state);
     (responses, details)
+}
+
+/// Returns whether a node that got no credential in this poll would get it now, for example a member that has just joined.
+fn learn_recipients<B: Backend>(
+    backend: &B,
+    responses: &mut [Node<B>],
+    details: Option<&B::LeaderDetails>,
+) -> bool {
+    let mut state = backend.cluster().state();
+    learn(backend, &mut state, responses, details);
+    let known = state.known_cluster();
+    state.recipients.learn(&known, responses);
+    state.recipients.allows_any_withheld(&known, responses)
 }
 
 /// A poll of a backend whose nodes report everything in one response, so that it needs no [`Backend`]: polls
@@ -287,7 +305,7 @@ fn answering_url<B: Backend>(backend: &B, responses: &[Node<B>]) -> Option<Url> 
     let known = backend.cluster().state().cluster_id.clone();
     let id = cluster_id(responses, known.as_deref());
     let own = own(responses, id.as_deref());
-    let node = own.into_iter().find(|node| node.answered())?;
+    let node = own.into_iter().find(|node| node.is_trusted())?;
     Some(node.url.clone())
 }
 
@@ -315,7 +333,9 @@ fn learn<B: Backend>(
     }
     state.cluster_id = cluster_id(responses, state.cluster_id.as_deref());
     let own = own(responses, state.cluster_id.as_deref());
-    let confirmed = own.iter().filter(|node| !B::Status::is_forwarded(node));
+    let confirmed = own
+        .iter()
+        .filter(|node| node.withheld.is_none() && !B::Status::is_forwarded(node));
     let confirmed: Vec<(MemberId, Url)> = confirmed
         .filter_map(|node| Some((node.confirmed_id.clone()?, node.url.clone())))
         .collect();

@@ -243,7 +243,7 @@ impl<B: Backend> LastPoll<B> {
     }
 }
 
-fn has_time(until: Instant) -> bool {
+pub(crate) fn has_time(until: Instant) -> bool {
     until.saturating_duration_since(Instant::now()) >= COMPLETE_POLL
 }
 

@@ -15,7 +15,7 @@ use super::{
     outcome::not_sent,
     replacement::{Decision, Successor},
 };
-use crate::http::origin;
+use crate::http::{NodeIdentity, origin};
 
 /// How long a survivor may take to begin its snapshot. One that hangs must not delay the recovery.
 pub(crate) const SAVE_BEGINS_WITHIN: Duration = Duration::from_secs(15);
@@ -36,6 +36,16 @@ pub(crate) fn node_probe<S>(response: &NodeResponse<S>) -> Option<NodeProbe> {
         id: response.confirmed_id.clone(),
         ..NodeProbe::default()
     })
+}
+
+/// A node that has shown `identity`, and reports no more without the credential.
+pub(crate) fn withheld_probe(identity: NodeIdentity) -> NodeProbe {
+    NodeProbe {
+        state: NodeState::Denied,
+        cluster_id: identity.cluster_id,
+        id: identity.member,
+        ..NodeProbe::default()
+    }
 }
 
 /// The part of a probe's `deadline` for the status. The rest is for [`complete_probe`].

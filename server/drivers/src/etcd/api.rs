@@ -15,7 +15,7 @@ use url::Url;
 
 use super::etcd_error::EtcdError;
 use crate::http::{
-    Connections, Http2, RequestError, RequestKind,
+    Connections, Http2, NodeIdentity, RequestError, RequestKind,
     grpc::{GrpcCall, GrpcFailure},
 };
 
@@ -52,6 +52,14 @@ impl ApiError {
     /// Whether the request lacked a valid token.
     pub fn needs_token(&self) -> bool {
         matches!(self, Self::Failed(error) if error.asks_for_sign_in() || error.refuses_token())
+    }
+
+    /// What the node has shown, if that was not enough to get the credential.
+    pub fn withheld(&self) -> Option<&NodeIdentity> {
+        match self {
+            Self::Http(RequestError::Withheld(identity)) => Some(identity),
+            _ => None,
+        }
     }
 
     pub fn is_timeout(&self) -> bool {
@@ -162,6 +170,17 @@ impl Api {
         &self.http2.changes
     }
 
+    pub fn for_identities(&self) -> Connections {
+        self.http2.reads.for_identities()
+    }
+
+    /// Sends a call with the password. It gets a new connection, so the member shows again who it is.
+    pub async fn sign_in(&self, call: GrpcCall<'_>) -> Result<Bytes, ApiError> {
+        Ok(call
+            .send(&self.http2.reads.separate().with_credential())
+            .await?)
+    }
+
     /// Sends a call that changes nothing. After one without a response, the next gets a new connection.
     pub async fn read(&self, call: GrpcCall<'_>) -> Result<Bytes, ApiError> {
         let kind = match call.path {
@@ -200,6 +219,7 @@ pub(super) const RANGE: &str = "/etcdserverpb.KV/Range";
 pub(super) const COMPACT: &str = "/etcdserverpb.KV/Compact";
 pub(super) const LEASE_GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 pub(super) const LEASE_REVOKE: &str = "/etcdserverpb.Lease/LeaseRevoke";
+pub(super) const WATCH: &str = "/etcdserverpb.Watch/Watch";
 pub(super) const AUTHENTICATE: &str = "/etcdserverpb.Auth/Authenticate";
 pub(super) const USER_GET: &str = "/etcdserverpb.Auth/UserGet";
 

@@ -96,7 +96,9 @@ impl Etcd {
                 .cluster
                 .status_timeout
                 .max(survey::longest_change(&self.survey.value()));
-            self.session.renew(&self.api, url, wait).await;
+            self.session
+                .renew(&self.api, std::slice::from_ref(url), wait)
+                .await;
         }
     }
 

@@ -45,7 +45,9 @@ impl Etcd {
                 format!("{address} responds (etcd {}).", status.version),
             ),
             // Polls report this.
-            Err(why) if why.needs_token() => fine("seed-reached", format!("{address} responds.")),
+            Err(why) if why.needs_token() || why.withheld().is_some() => {
+                fine("seed-reached", format!("{address} responds."))
+            }
             Err(why) => not_reached(&address, &why),
         }
     }

@@ -88,10 +88,10 @@ impl Etcd {
         responses: &[NodeResponse],
         wait: Duration,
     ) -> Vec<Url> {
-        // The recovered members would let calls with a token of the former cluster wait.
-        let foreign = self.cluster.state().address_book.foreign().to_vec();
-        let own = responses.iter().filter(|node| !foreign.contains(&node.url));
-        let own: Vec<&NodeResponse> = own.collect();
+        let own: Vec<&NodeResponse> = responses
+            .iter()
+            .filter(|node| node.withheld.is_none())
+            .collect();
         let refusing = own.iter().filter(|node| node.reported.needs_token);
         let refusing: Vec<Url> = refusing.map(|node| node.url.clone()).collect();
         if !self.session.is_due(!refusing.is_empty()) {
@@ -103,16 +103,21 @@ impl Etcd {
             node.reported.needs_token
                 || (node.answered() && status.is_some_and(|status| !status.is_learner))
         };
-        let Some(node) = own.iter().copied().find(signs_in) else {
+        let urls: Vec<Url> = own
+            .iter()
+            .copied()
+            .filter(signs_in)
+            .map(|node| node.url.clone())
+            .collect();
+        if urls.is_empty() {
             return Vec::new();
-        };
+        }
         // A sign-in is a write, so with a slow disk it ends after this poll.
         let session = Arc::clone(&self.session);
         let api = Arc::clone(&self.api);
-        let url = node.url.clone();
-        let renewed = tokio::spawn(async move { session.renew(&api, &url, SLOW_CALL).await });
+        let renewed = tokio::spawn(async move { session.renew(&api, &urls, SLOW_CALL).await });
         if tokio::time::timeout(wait, renewed).await.is_err() {
-            tracing::debug!(url = %node.url, "sign-in timed out");
+            tracing::debug!("sign-in timed out");
         }
         match self.session.token() {
             Some(_) => refusing,

@@ -10,6 +10,7 @@ use super::{
     Etcd,
     answers::{MemberEntry, Status, is_list_of_proxies, member_id, membership, read_members},
     api::{ApiError, MEMBER_LIST, STATUS, call},
+    identity::identity_of,
     late_status::{Polled, SLOW_CALL},
     wrong_address::{cause, peer_port},
 };
@@ -84,7 +85,16 @@ impl Etcd {
     pub(super) async fn read_status(&self, url: &Url, wait: Duration) -> Result<Status, ApiError> {
         let token = self.session.token();
         let status = call(url, STATUS, Vec::new(), token.as_ref(), wait);
-        Ok(Status::read(&self.api.read(status).await?)?)
+        let response = self.api.read(status).await;
+        let status = response.and_then(|response| Ok(Status::read(&response)?));
+        // Behind a proxy, a connection outlasts the member.
+        let connections = self.pages.client.connections();
+        match &status {
+            Ok(status) => connections.record_identity(url, Some(identity_of(&status.header))),
+            Err(why) if why.needs_token() => connections.record_identity(url, None),
+            Err(_) => {}
+        }
+        status
     }
 
     pub(super) async fn read_list(&self, url: &Url, wait: Duration) -> ListResult {
@@ -104,18 +114,11 @@ impl Etcd {
             let session = Arc::clone(&self.session);
             let api = Arc::clone(&self.api);
             let url = url.clone();
-            tokio::spawn(async move {
-                // Another program may have got the address of the silent member.
-                let list = call(&url, MEMBER_LIST, Vec::new(), None, SLOW_CALL);
-                let error = api.read_separately(list).await.err();
-                if error.as_ref().is_none_or(ApiError::needs_token) {
-                    session.sign_in(&api, &url, SLOW_CALL).await;
-                }
-            });
+            tokio::spawn(async move { session.sign_in(&api, &url, SLOW_CALL).await });
         }
         let polled = self.read_status_or_raft(url, wait).await?;
         if polled.late_for.is_none() {
-            self.session.record_status_response(url);
+            self.session.record_status_response();
             self.pages.read_clock_if_due(url, timeout);
         }
         Ok(polled)
@@ -183,7 +186,7 @@ impl Etcd {
             Ok(member) => member,
             Err(why) => {
                 record_error(&mut response, &why);
-                if why.needs_token() {
+                if why.needs_token() || why.withheld().is_some() {
                     self.read_raft_status(&mut response, wait / 2).await;
                 }
                 return response;
@@ -233,6 +236,9 @@ fn record_error(response: &mut NodeResponse, why: &ApiError) {
     response.answer = why.answer();
     response.response.status = why.response_status();
     response.reported.needs_token = why.needs_token();
+    if let Some(identity) = why.withheld() {
+        response.withhold(identity);
+    }
 }
 
 /// The response of a member whose status alone was read again.
@@ -252,6 +258,9 @@ pub(super) fn renew(last: &NodeResponse, status: Result<Polled, ApiError>) -> No
             let expected = last.id().cloned();
             let mut response = NodeResponse::new(url, expected, why.answer());
             response.response.status = why.response_status();
+            if let Some(identity) = why.withheld() {
+                response.withhold(identity);
+            }
             response
         }
     }

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::{
     common::{outcome::not_sent, polling, recovery, recovery::SAVE_BEGINS_WITHIN},
-    http::{address_of, grpc::decode, origin},
+    http::{RequestError, address_of, grpc::decode, origin},
 };
 
 /// After this many seconds, a lease that could not be revoked ends by itself.
@@ -94,6 +94,10 @@ impl Etcd {
             match session::sign_in_with_password(&self.api, login, url, left(until)).await {
                 Ok((_, token)) => token,
                 Err(ApiError::Failed(error)) if error.contains("learner") => self.session.token(),
+                Err(ApiError::Http(RequestError::Withheld(identity))) => {
+                    probe.cluster_id = identity.cluster_id;
+                    return Some(probe);
+                }
                 Err(_) => {
                     probe.state = NodeState::Listening;
                     return Some(probe);
@@ -105,7 +109,10 @@ impl Etcd {
         };
         let state = match self.inspect_with(url, token.as_ref(), until).await {
             Some(signed_in) if signed_in.state == NodeState::Running => return Some(signed_in),
-            Some(_) => NodeState::Denied,
+            Some(denied) => {
+                probe.cluster_id = probe.cluster_id.or(denied.cluster_id);
+                NodeState::Denied
+            }
             None => NodeState::Listening,
         };
         Some(NodeProbe { state, ..probe })
@@ -126,6 +133,9 @@ impl Etcd {
         let is_denied = |why: &ApiError| matches!(why.answer(), Answer::Denied(_));
         let status = match status {
             Ok(status) => Status::read(&status).ok()?,
+            Err(ApiError::Http(RequestError::Withheld(identity))) => {
+                return Some(recovery::withheld_probe(*identity));
+            }
             Err(why) => {
                 return is_denied(&why).then(|| NodeProbe {
                     state: NodeState::Denied,

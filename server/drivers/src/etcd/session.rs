@@ -22,10 +22,7 @@ use super::{
 };
 use crate::{
     ConnectionSettings, Login,
-    common::{
-        recent::Recent,
-        wire_text::{SENTENCE, one_line},
-    },
+    common::wire_text::{SENTENCE, one_line},
     http::{RequestError, grpc::decode},
 };
 
@@ -77,8 +74,6 @@ struct SessionState {
     was_accepted: bool,
     /// The addresses that were asked for their status since any member last reported one, and when.
     unanswered: HashMap<Url, Instant>,
-    /// Where a member last reported its status. No other address gets the password unasked.
-    answered: Recent<Url, ()>,
 }
 
 impl SessionState {
@@ -90,7 +85,6 @@ impl SessionState {
             last_attempt: None,
             was_accepted: false,
             unanswered: HashMap::new(),
-            answered: Recent::default(),
         }
     }
 }
@@ -138,7 +132,7 @@ impl Session {
     /// it: after a restore, that may never happen.
     pub fn start_status_call(&self, url: &Url) -> bool {
         let mut state = self.state();
-        if !self.has_login() || state.token.is_none() || state.answered.get(url).is_none() {
+        if !self.has_login() || state.token.is_none() {
             return false;
         }
         let now = Instant::now();
@@ -151,10 +145,8 @@ impl Session {
     }
 
     /// Records that a member has reported its status.
-    pub fn record_status_response(&self, url: &Url) {
-        let mut state = self.state();
-        state.unanswered.clear();
-        state.answered.insert(url.clone(), ());
+    pub fn record_status_response(&self) {
+        self.state().unanswered.clear();
     }
 
     /// Whether to sign in or check again now. `wanted`: a member has just refused a request without
@@ -178,15 +170,20 @@ impl Session {
         at.elapsed() >= valid_for
     }
 
-    /// Like [`Session::sign_in`], and postpones the next attempt.
-    pub async fn renew(&self, api: &Api, url: &Url, wait: Duration) {
+    /// Signs in at the first of `urls` where a member responds, and postpones the next attempt.
+    pub async fn renew(&self, api: &Api, urls: &[Url], wait: Duration) {
         self.state().last_attempt = Some(Instant::now());
-        self.sign_in(api, url, wait).await;
+        for url in urls {
+            let result = self.sign_in(api, url, wait).await;
+            if !result.is_err_and(|why| why.withheld().is_some()) {
+                return;
+            }
+        }
     }
 
     /// Signs in at `url`, or finds out that no sign-in is needed. If the member does not answer,
     /// the status and the token stay, because the token may still be valid.
-    pub async fn sign_in(&self, api: &Api, url: &Url, wait: Duration) {
+    pub async fn sign_in(&self, api: &Api, url: &Url, wait: Duration) -> Result<(), ApiError> {
         let found = match &self.login {
             Some(login) => sign_in_with_password(api, login, url, wait).await,
             None => {
@@ -196,7 +193,7 @@ impl Session {
                 status.map(|status| (status, None))
             }
         };
-        let Ok((status, token)) = found else { return };
+        let (status, token) = found?;
         let mut state = self.state();
         match (&status, token) {
             (_, Some(token)) => state.token = Some(token),
@@ -206,6 +203,7 @@ impl Session {
         state.was_accepted |= matches!(status, AuthStatus::SignedIn { .. } | AuthStatus::Token);
         state.status = status;
         state.at = Some(Instant::now());
+        Ok(())
     }
 
     pub fn notes(&self) -> Option<Note> {
@@ -287,7 +285,7 @@ pub(super) async fn sign_in_with_password(
         password: login.password.reveal().to_owned(),
     };
     let request = call(url, AUTHENTICATE, request.encode_to_vec(), None, wait);
-    let token = match api.read(request).await {
+    let token = match api.sign_in(request).await {
         Ok(response) => decode::<Authenticated>(&response)?.token,
         Err(ApiError::Failed(error)) if error.contains("authentication is not enabled") => {
             return Ok((AuthStatus::Open, None));

@@ -3,7 +3,13 @@
 //! Between two requests, an HTTP/1 connection is only its socket and its TLS session. Everything that hyper needs for
 //! a request is five times as large, and there may be 15,000 of them. That is why this does not use reqwest.
 
-use std::{error::Error, io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    error::Error,
+    io,
+    net::SocketAddr,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use futures::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
@@ -31,7 +37,7 @@ use tokio_rustls::TlsConnector;
 use tower::{ServiceExt as _, service_fn};
 use url::{Position, Url};
 
-use super::{address_of, address_policy::Resolver};
+use super::{address_of, address_policy::Resolver, gate::Gate};
 
 const KEEPALIVE: Duration = Duration::from_secs(15);
 const KEEPALIVE_PROBES: u32 = 3;
@@ -55,6 +61,9 @@ pub(super) struct Request {
     pub headers: HeaderMap,
     pub body: Body,
 }
+
+/// The gate that a request with a credential must pass, and how long its peer may take to show who it is.
+pub(super) type Admission<'a> = Option<(&'a Gate, Duration)>;
 
 /// Why there is no response.
 #[derive(Debug)]
@@ -92,6 +101,7 @@ pub(super) struct Peer {
     pub address: Option<SocketAddr>,
     /// In DER; `None` over plain HTTP.
     pub certificate: Option<Bytes>,
+    pub connected_at: Instant,
 }
 
 /// The settings of new connections.
@@ -167,6 +177,7 @@ impl Connector {
         let mut peer = Peer {
             address: stream.peer_addr().ok(),
             certificate: None,
+            connected_at: Instant::now(),
         };
         if url.scheme() == "http" {
             return Ok((Box::new(stream), peer));
@@ -187,13 +198,19 @@ impl Connector {
         request: Request,
         mut turn: Option<Turn>,
         resolver: Resolver,
+        admission: Admission<'_>,
     ) -> Result<Response, Failure> {
         let (url, mut request) = self.prepare(request)?;
         while let Some(mut held) = turn.take_if(|turn| turn.is_some()) {
             let mutex = Arc::clone(Turn::mutex(&held));
             match held.take().filter(Connection::may_be_open) {
                 None => drop(held),
-                Some(kept) => match kept.exchange(request, Some(held)).await? {
+                Some(kept) => match kept
+                    .admitted(&url, admission)
+                    .await?
+                    .exchange(request, Some(held))
+                    .await?
+                {
                     Ok(response) => return Ok(response),
                     Err(mut error) => {
                         request = error.take_message().ok_or_else(|| error.into_error())?;
@@ -203,6 +220,7 @@ impl Connector {
             turn = Some(mutex.lock_owned().await);
         }
         let connection = self.connect(&url, resolver).await?;
+        let connection = connection.admitted(&url, admission).await?;
         let sent = connection.exchange(request, turn).await?;
         Ok(sent.map_err(TrySendError::into_error)?)
     }
@@ -212,8 +230,11 @@ impl Connector {
         &self,
         connection: Connection,
         request: Request,
+        admission: Admission<'_>,
     ) -> Result<Response, Failure> {
-        let sent = connection.exchange(self.prepare(request)?.1, None).await?;
+        let (url, request) = self.prepare(request)?;
+        let connection = connection.admitted(&url, admission).await?;
+        let sent = connection.exchange(request, None).await?;
         Ok(sent.map_err(TrySendError::into_error)?)
     }
 
@@ -251,6 +272,14 @@ impl Connection {
     /// Nobody reads from an idle HTTP/1 connection, so only the next exchange notices its end.
     fn may_be_open(&self) -> bool {
         !matches!(&self.protocol, Protocol::Http2(sender) if sender.is_closed())
+    }
+
+    async fn admitted(self, url: &Url, admission: Admission<'_>) -> Result<Self, Failure> {
+        if let Some((gate, wait)) = admission {
+            let admitted = Box::pin(gate.admit(url, &self.peer, wait)).await;
+            admitted.map_err(|why| Stage::Preparing.failed(why))?;
+        }
+        Ok(self)
     }
 
     /// Leaves the connection in `turn` once it can carry another request.

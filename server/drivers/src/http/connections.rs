@@ -5,7 +5,7 @@
 
 use std::{
     io::ErrorKind,
-    sync::Arc,
+    sync::{Arc, Weak},
     time::{Duration, Instant},
 };
 
@@ -25,6 +25,7 @@ use hyper::{
 use hyper_util::rt::TokioIo;
 use quorate_limits::{LARGE_RESPONSES, MEMBER_REQUESTS, RESPONSE_BYTES, RESPONSE_HEADER_BYTES};
 use quorate_model::{PortState, Secret, Timestamp};
+use quorate_net::TlsError;
 use rustls::{
     ClientConfig,
     pki_types::{CertificateDer, pem::PemObject},
@@ -44,12 +45,12 @@ use super::{
     address_policy::{AddressPolicy, NotAllowed, Resolver},
     connection::{Body, Connector, Failure, Peer, Request, Response, body_of},
     error::{RequestError, chain},
+    gate::{CredentialPolicy, Gate, NodeIdentity},
     handshake::{allowed_addresses, connect, read_certificate_at},
     pool::{Budget, Pool},
     rate_limits::RateLimits,
     servers::{KnownServers, ServerFacts, TlsSession, certificate_end},
     socket_url, tls,
-    tls::TlsError,
 };
 use crate::{
     ConnectionSettings, common::wire_text::reported_members, discovery::names::HostResolver,
@@ -91,6 +92,7 @@ struct ClusterConnections {
     large_responses: Semaphore,
     servers: KnownServers,
     rate_limits: RateLimits,
+    gate: Gate,
     /// The end of Quorate's own client certificate.
     client_certificate_expires: Option<Timestamp>,
 }
@@ -119,6 +121,7 @@ impl ConnectionFactory {
                 large_responses: Semaphore::new(LARGE_RESPONSES.most_usize()),
                 servers: KnownServers::default(),
                 rate_limits: RateLimits::default(),
+                gate: Gate::default(),
                 client_certificate_expires: client_certificate_end(connection),
             }),
             tls: Arc::new(tls::client_config(connection, "http/1.1")?),
@@ -146,6 +149,7 @@ impl ConnectionFactory {
             cluster: Arc::clone(&self.cluster),
             are_limited: true,
             is_429_a_rate_limit: true,
+            has_credential: false,
             kind: RequestKind::Details,
         }
     }
@@ -161,6 +165,7 @@ impl ConnectionFactory {
             cluster: Arc::clone(&self.cluster),
             are_limited: false,
             is_429_a_rate_limit: true,
+            has_credential: false,
             kind: RequestKind::Change,
         }
     }
@@ -185,6 +190,8 @@ pub(crate) struct Connections {
     /// Whether requests wait for a free slot, and pause after a rate limit. Changes never do.
     are_limited: bool,
     is_429_a_rate_limit: bool,
+    /// Whether the body of each request may have a credential. One in a header is marked as sensitive.
+    has_credential: bool,
     kind: RequestKind,
 }
 
@@ -213,6 +220,34 @@ impl Connections {
             kind,
             ..connections
         }
+    }
+
+    /// The same connections, for requests with a credential in their body.
+    pub(crate) fn with_credential(&self) -> Self {
+        Self {
+            has_credential: true,
+            ..self.clone()
+        }
+    }
+
+    /// For [`CredentialPolicy::read_identity`]. The request that waits for it holds a slot and a connection.
+    pub(crate) fn for_identities(&self) -> Self {
+        Self {
+            are_limited: false,
+            kind: RequestKind::Pulse,
+            ..self.separate()
+        }
+    }
+
+    /// From now on, `policy` decides which nodes of the cluster get a credential.
+    pub(crate) fn set_credential_policy(&self, policy: Weak<dyn CredentialPolicy>) {
+        self.cluster.gate.set_policy(policy);
+    }
+
+    /// Records what a response from `url` has just shown about its node, which saves the request for it. `None` makes
+    /// the next request with a credential ask again.
+    pub(crate) fn record_identity(&self, url: &Url, identity: Option<NodeIdentity>) {
+        self.cluster.gate.record(url, identity);
     }
 
     /// The same connections, for a path where the status 429 has another meaning.
@@ -259,6 +294,7 @@ impl Connections {
             policy,
             servers,
             rate_limits,
+            gate,
             ..
         } = &*self.cluster;
         let url = request.url.clone();
@@ -275,6 +311,13 @@ impl Connections {
             let allowed = policy.check_literal(&url);
             allowed.map_err(|NotAllowed(address)| RequestError::NotAllowed(address))?;
         }
+        let has_credential =
+            self.has_credential || request.headers.values().any(HeaderValue::is_sensitive);
+        if has_credential {
+            gate.check_recent(&url)?;
+        }
+        // Shorter than the timeout of the whole call, so that a change to a silent node is known not to have been sent.
+        let admission = has_credential.then_some((gate, self.connector.within.min(wait * 4 / 5)));
         let kind = self.kind.label();
         metrics::counter!("quorate_backend_requests_total", "cluster" => name.clone(), "kind" => kind)
             .increment(1);
@@ -293,15 +336,30 @@ impl Connections {
         };
         let began = Instant::now();
         let (sent, session) = match new {
-            Some(new) => (self.connector.send_on(new, request).await, TlsSession::New),
+            Some(new) => (
+                self.connector.send_on(new, request, admission).await,
+                TlsSession::New,
+            ),
             None => {
-                let sent = self.connector.send(request, turn, resolver).await;
+                let sent = self
+                    .connector
+                    .send(request, turn, resolver, admission)
+                    .await;
                 (sent, TlsSession::MayBeReused)
             }
         };
-        let response = sent
-            .inspect_err(record)
-            .map_err(|failure| describe(&failure, wait))?;
+        let response = sent.inspect_err(record).map_err(|failure| {
+            match failure.cause.downcast_ref::<RequestError>() {
+                // For a read, it makes no difference which of the two requests has failed.
+                Some(RequestError::Unidentified(why))
+                    if !matches!(self.kind, RequestKind::Change) =>
+                {
+                    (**why).clone()
+                }
+                Some(not_admitted) => not_admitted.clone(),
+                None => describe(&failure, wait),
+            }
+        })?;
         let peer = response.extensions().get::<Peer>();
         policy.answered(peer.and_then(|peer| peer.address));
         let (headers, certificate) = (response.headers(), certificate(&response));

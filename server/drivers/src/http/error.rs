@@ -10,6 +10,7 @@ use rustls::pki_types::DnsName;
 use super::{
     address_policy::NotAllowed,
     connection::{Failure, Stage},
+    gate::NodeIdentity,
 };
 use crate::common::wire_text::one_line;
 
@@ -66,6 +67,11 @@ pub enum RequestError {
     UnknownState(String),
     #[error("the request is not valid: {0}")]
     Request(String),
+    #[error("no member of this cluster responds there, so Quorate has not sent its credential")]
+    Withheld(Box<NodeIdentity>),
+    /// Only for a change.
+    #[error("the node has not shown who it is ({0}), so Quorate has not sent its credential")]
+    Unidentified(Box<Self>),
 }
 
 impl RequestError {
@@ -87,6 +93,8 @@ impl RequestError {
                 | Self::NotTls
                 | Self::Handshake(_)
                 | Self::Request(_)
+                | Self::Withheld(_)
+                | Self::Unidentified(_)
         )
     }
 
@@ -108,7 +116,9 @@ impl RequestError {
             | Self::Broken
             | Self::Request(_) => Answer::Silent(self.to_string()),
             Self::Denied { .. } => Answer::Denied(self.to_string()),
-            Self::NotAllowed(_)
+            Self::Unidentified(why) => why.answer(),
+            Self::Withheld(_)
+            | Self::NotAllowed(_)
             | Self::Untrusted(_)
             | Self::NotTls
             | Self::NeedsTls
@@ -140,6 +150,8 @@ impl RequestError {
             Self::Redirected(_) => Some(ResponseStatus::Forwards),
             Self::Status { status: 429, .. } => Some(ResponseStatus::RateLimited),
             Self::Status { .. } | Self::UnknownState(_) => Some(ResponseStatus::NotServing),
+            Self::Withheld(_) => Some(ResponseStatus::OtherNode),
+            Self::Unidentified(why) => why.response_status(),
             Self::NotAllowed(_)
             | Self::NotHttp
             | Self::NotGrpc
@@ -176,6 +188,8 @@ impl RequestError {
             Self::Status { status: 429, .. } => "rate-limited",
             Self::Status { .. } | Self::UnknownState(_) => "unexpected-status",
             Self::Request(_) => "bad-request",
+            Self::Withheld(_) => "not-a-member",
+            Self::Unidentified(why) => why.code(),
         }
     }
 
@@ -216,6 +230,8 @@ impl RequestError {
             }
             Self::Status { .. } | Self::UnknownState(_) => "Check the log of the member.",
             Self::Request(_) => "Check the address and the token file.",
+            Self::Withheld(_) => "Use the address of a current member.",
+            Self::Unidentified(why) => why.hint(),
         }
     }
 

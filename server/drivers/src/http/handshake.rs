@@ -8,6 +8,7 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use quorate_net::PROVIDER;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
@@ -17,7 +18,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use url::Url;
 
-use super::{address_policy::Resolver, tls::PROVIDER};
+use super::address_policy::Resolver;
 
 /// A TCP connection to the host and port of `url`; `None` if it fails or the address is not allowed.
 pub(super) async fn connect(resolver: Resolver, url: &Url) -> Option<TcpStream> {

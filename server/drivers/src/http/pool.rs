@@ -248,7 +248,7 @@ mod tests {
                 body: body_of(""),
             };
             let turn = pool.turn(&self.origin, wait).await;
-            let sent = connector.send(request, turn, Resolver::default());
+            let sent = connector.send(request, turn, Resolver::default(), None);
             sent.await.unwrap();
         }
 

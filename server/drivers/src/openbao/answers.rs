@@ -65,11 +65,13 @@ impl Health {
     }
 }
 
+const UNNAMED_SEAL: &str = "automatic";
+
 /// `sys/seal-status`
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct SealStatus {
     #[serde(rename = "type")]
-    pub seal: String,
+    reported_type: String,
     pub initialized: bool,
     pub storage_type: Option<String>,
     /// Only while it is unsealed.
@@ -82,11 +84,29 @@ pub(super) struct SealStatus {
     pub progress: Option<u32>,
     #[serde(default)]
     pub migration: bool,
+    /// With an automatic seal, Vault up to 1.15.2 and OpenBao up to 2.3 report the type of the recovery keys, `shamir`.
+    #[serde(default, rename = "recovery_seal")]
+    has_recovery_keys: bool,
 }
 
 impl SealStatus {
+    /// The type of the seal; [`UNNAMED_SEAL`] for an automatic one whose type the node hides.
+    pub fn seal_type(&self) -> &str {
+        match self.reported_type.as_str() {
+            "shamir" if self.has_recovery_keys => UNNAMED_SEAL,
+            reported => reported,
+        }
+    }
+
     pub fn is_automatic(&self) -> bool {
-        !["shamir", ""].contains(&self.seal.as_str())
+        !["shamir", ""].contains(&self.seal_type())
+    }
+
+    /// Whether the types of both seals are known to differ.
+    pub fn has_other_seal_than(&self, other: &Self) -> bool {
+        let types = [self.seal_type(), other.seal_type()];
+        self.is_automatic() != other.is_automatic()
+            || (types[0] != types[1] && !types.contains(&UNNAMED_SEAL))
     }
 
     /// What the node waits for while it is sealed.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use http::Method;
 use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotTarget};
-use quorate_model::{Action, Answer, MemberId, Step};
+use quorate_model::{Action, MemberId, Step};
 use serde_json::{Value, json};
 use url::Url;
 
@@ -36,17 +36,6 @@ impl Openbao {
         let Some((id, leader)) = leader_of(self, step).await else {
             return leader_unknown();
         };
-        // The poll before each change has verified the leader, so one that is only slow still gets it.
-        if let Err(why) = self
-            .node(&leader, self.cluster.status_timeout)
-            .verified()
-            .await
-            && !matches!(why.answer(), Answer::Silent(_))
-        {
-            let text =
-                format!("The leader no longer responds at its address ({why}). Nothing was sent.");
-            return not_sent("leader-unknown", text);
-        }
         // Before the change, because it is never sent again with another token.
         self.maintain_token(
             &leader,
@@ -126,7 +115,12 @@ impl Openbao {
                     "configuration_index": verified.configuration_index,
                 });
                 let seal = self.seal_status(node).await.ok();
-                let seal = seal.map(|(_, status)| (status.seal, status.threshold.map(u64::from)));
+                let seal = seal.map(|(_, status)| {
+                    (
+                        status.seal_type().to_owned(),
+                        status.threshold.map(u64::from),
+                    )
+                });
                 snapshot_saved(
                     Exchange { sent, received },
                     verified,

@@ -83,7 +83,7 @@ impl Openbao {
         }
         // Without autopilot, only the members' own configurations show whether they follow.
         let last_autopilot = last_autopilot?;
-        let node = self.node(leader, wait).verified().await.ok()?;
+        let node = self.node(leader, wait);
         let addresses = async {
             if last.ha_nodes_read.elapsed() >= ADDRESSES_TTL {
                 Some(node.get_data::<HaStatus>("sys/ha-status").await)

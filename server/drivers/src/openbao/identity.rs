@@ -43,7 +43,7 @@ struct Labels {
 impl Openbao {
     /// `None` if the token may not read `sys/metrics`.
     pub(super) async fn read_own_id(&self, url: &Url, wait: Duration) -> Option<MemberId> {
-        let node = self.node(url, wait).verified().await.ok()?;
+        let node = self.node(url, wait);
         let metrics = node.get("sys/metrics").json().await;
         own_id(metrics.ok()?)
     }
@@ -56,7 +56,7 @@ impl Openbao {
         url: &Url,
         wait: Duration,
     ) -> Option<String> {
-        let node = self.node(url, wait).verified().await.ok()?;
+        let node = self.node(url, wait);
         let call = node.get("sys/metrics?format=prometheus");
         let reply = without_forwarding(call).send().await.ok()?.success().ok()?;
         let page = std::str::from_utf8(&reply.body).ok()?;

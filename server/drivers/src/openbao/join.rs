@@ -206,7 +206,7 @@ impl Openbao {
             let text = "The new node belongs to another cluster. Check the address. If it has founded that cluster by mistake, stop it, remove the initialize block or the job that initializes it, and move its data aside.";
             return Err(("newcomer-not-fresh", text.to_owned()));
         }
-        if new_status.seal != leader_status.seal {
+        if new_status.has_other_seal_than(&leader_status) {
             let text = "The new node has another seal type than the cluster.";
             return Err(("newcomer-seal-differs", text.to_owned()));
         }

@@ -142,7 +142,14 @@ pub(super) fn learn(
     if let Some(leader) = leader {
         addresses.learn_ha_status(ha_nodes, &leader.url, &state.address_book);
     }
-    for node in own {
+    // A node that has left must not lead the token elsewhere. One without an ID may be a standby behind a load balancer.
+    let has_left = |node: &&&NodeResponse| {
+        node.withheld.is_some()
+            && node
+                .id()
+                .is_some_and(|id| current.is_some_and(|current| current.member(id).is_none()))
+    };
+    for node in own.iter().filter(|node| !has_left(node)) {
         if let Some(sys_leader) = &node.reported.sys_leader {
             addresses.learn_leader(sys_leader, &node.url, &state.address_book);
         }

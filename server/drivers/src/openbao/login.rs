@@ -121,7 +121,7 @@ fn choose_target(responses: &[NodeResponse], state: &State<Openbao>) -> Option<T
     let own = responses
         .iter()
         .filter(|node| node.cluster_id == cluster_id && node.reported.sys_leader.is_some())
-        .filter(|node| !has_left(node, state));
+        .filter(|node| node.withheld.is_none());
     // A removed leader may still claim to lead, but the others do not name it.
     let agreeing = |node: &NodeResponse| {
         let named = ServerStatus::names_leader(node);
@@ -139,14 +139,6 @@ fn choose_target(responses: &[NodeResponse], state: &State<Openbao>) -> Option<T
         cluster_id: cluster_id.clone(),
         has_rejected,
     })
-}
-
-/// Retired voters and removed members still report the ID of the cluster, and may claim to lead it.
-fn has_left(node: &NodeResponse, state: &State<Openbao>) -> bool {
-    let own_address = ServerStatus::names_leader(node).filter(|_| node.claims_leadership());
-    let by_address = own_address.and_then(|address| state.memory.addresses.former(&address));
-    let known = node.id().or(by_address).zip(state.membership.as_ref());
-    state.retired.contains(&node.url) || known.is_some_and(|(id, all)| all.member(id).is_none())
 }
 
 impl Session {

@@ -23,7 +23,7 @@ use crate::{
         node,
         node::{NodeStatus, Position},
     },
-    http::{Call, Client, RequestError},
+    http::{Call, Client, NodeIdentity, RequestError},
 };
 
 const HEALTH: &str = "sys/health";
@@ -108,7 +108,7 @@ impl NodeStatus for ServerStatus {
         if let Some(relayed) = &node.reported.relayed {
             return relayed.leads_as();
         }
-        if node.reported.rejection.is_some() {
+        if node.reported.rejection.is_some() || node.withheld.is_some() {
             return Self::names_leader(node).filter(|_| node.claims_leadership());
         }
         let own = node.own_entry().filter(|own| own.leader)?;
@@ -151,16 +151,7 @@ impl NodeStatus for ServerStatus {
     }
 }
 
-/// The cluster of a node, by its responses to requests without a token.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Affiliation {
-    Own,
-    OtherCluster,
-    /// Also a sealed node, and another program.
-    Unknown,
-}
-
-pub(super) fn not_own() -> RequestError {
+fn not_own() -> RequestError {
     RequestError::Shape("it does not name this cluster".to_owned())
 }
 
@@ -188,8 +179,12 @@ impl NodeClient<'_> {
     }
 
     async fn health(&self) -> Result<HealthReply, RequestError> {
+        self.read_health(self.get_without_token(HEALTH)).await
+    }
+
+    async fn read_health(&self, call: Call) -> Result<HealthReply, RequestError> {
         // A standby responds with 429 too, but with its health as the body.
-        let call = self.get_without_token(HEALTH).expecting_429();
+        let call = call.expecting_429();
         // The other responses must still arrive in time if only this one is late.
         let reply = call.within(self.wait * 9 / 10).send().await?;
         let health = health_of(&reply);
@@ -204,43 +199,69 @@ impl NodeClient<'_> {
         })
     }
 
-    /// Until the ID of the cluster is known, any unsealed node counts as its own.
-    fn affiliation(&self, reply: &HealthReply, sys_leader: Option<&SysLeader>) -> Affiliation {
-        let reported = match &reply.health {
-            Ok(health) if health.initialized && !health.sealed => health.cluster_id.as_ref(),
+    /// `None` for a sealed node and for another program, which name no cluster.
+    fn identity(
+        &self,
+        reply: &HealthReply,
+        sys_leader: Option<&SysLeader>,
+    ) -> Option<NodeIdentity> {
+        let cluster_id = match &reply.health {
+            Ok(health) if health.initialized && !health.sealed => health.cluster_id.clone(),
             Err(RequestError::Status { status: 500.., .. } | RequestError::TimedOut(_)) => None,
-            _ => return Affiliation::Unknown,
+            _ => return None,
         };
         let state = self.cluster.state();
+        let addresses = &state.memory.addresses;
+        let leader = sys_leader
+            .and_then(|status| addresses.former(raft_address(&status.leader_cluster_address)));
         // `sys/health` of a working member can fail, for example during a seal migration.
-        let follows_member = sys_leader.is_some_and(|status| {
-            let leader = raft_address(&status.leader_cluster_address);
-            state.cluster_id.is_none() || state.memory.addresses.former(leader).is_some()
-        });
-        match (reported, state.cluster_id.as_ref()) {
-            (Some(reported), Some(known)) if reported != known => Affiliation::OtherCluster,
-            (None, _) if !follows_member => Affiliation::Unknown,
-            _ => Affiliation::Own,
-        }
+        let follows_member =
+            leader.is_some() || (sys_leader.is_some() && state.cluster_id.is_none());
+        let is_active = sys_leader.is_some_and(|status| status.is_self);
+        let member = reply.id.as_ref().or(leader.filter(|_| is_active));
+        (cluster_id.is_some() || follows_member).then(|| NodeIdentity {
+            cluster_id,
+            member: member.cloned(),
+            is_active,
+        })
     }
 
-    /// This client with the time that is left, if the node shows that it belongs to the cluster. Call it
-    /// before a request with the token: since the last poll, another program may have got the address.
-    pub async fn verified(self) -> Result<Self, RequestError> {
-        let began = Instant::now();
-        let rest = move || Self {
-            wait: self.wait.saturating_sub(began.elapsed()),
-            ..self
+    /// For a connection that is newer than the last poll.
+    pub async fn read_identity(&self) -> Result<NodeIdentity, RequestError> {
+        let get = |path| {
+            self.client
+                .get_identity(&api_url(self.url, path))
+                .within(self.wait)
         };
-        let health = self.health().await?;
-        let mut affiliation = self.affiliation(&health, None);
-        if affiliation == Affiliation::Unknown {
-            let sys_leader = rest().sys_leader().await.ok();
-            affiliation = self.affiliation(&health, sys_leader.as_ref());
-        }
-        (affiliation == Affiliation::Own)
-            .then(rest)
-            .ok_or_else(not_own)
+        let (health, sys_leader) =
+            tokio::join!(self.read_health(get(HEALTH)), get("sys/leader").send());
+        let sys_leader = sys_leader.and_then(|reply| read_json::<SysLeader>(&reply));
+        let health = health.or_else(|why| match sys_leader {
+            Ok(_) => Ok(HealthReply::missing(why)),
+            Err(_) => Err(why),
+        })?;
+        let identity = self.identity(&health, sys_leader.as_ref().ok());
+        identity.ok_or_else(|| health.health.err().unwrap_or_else(not_own))
+    }
+
+    /// The node's health and its leader, and whether they show who it is.
+    async fn read_status(
+        &self,
+    ) -> Result<(HealthReply, Result<SysLeader, RequestError>, bool), RequestError> {
+        let (health, sys_leader) = tokio::join!(self.health(), self.sys_leader());
+        let health = health.or_else(|why| match sys_leader {
+            Ok(_) => Ok(HealthReply::missing(why)),
+            Err(_) => Err(why),
+        });
+        let identity = health
+            .as_ref()
+            .ok()
+            .and_then(|health| self.identity(health, sys_leader.as_ref().ok()));
+        let is_identified = identity.is_some();
+        self.client
+            .connections()
+            .record_identity(self.url, identity);
+        Ok((health?, sys_leader, is_identified))
     }
 
     /// Sends no token. A sealed node does not name its cluster.
@@ -309,22 +330,19 @@ pub(super) async fn probe_node(
     responder: Responder,
 ) -> NodeResponse {
     let began = Instant::now();
-    let (health, sys_leader) = tokio::join!(node.health(), node.sys_leader());
-    let health = match health {
-        Ok(health) => health,
-        Err(why) if sys_leader.is_ok() => HealthReply::missing(why),
+    let (health, sys_leader, is_identified) = match node.read_status().await {
+        Ok(status) => status,
         Err(why) => return NodeResponse::no_answer(node.url.clone(), expected, &why),
     };
     let configuration = async {
-        let call = match node.affiliation(&health, sys_leader.as_ref().ok()) {
-            Affiliation::Own => node.get(CONFIGURATION),
-            // It then responds as to a token that it does not know.
-            Affiliation::OtherCluster => node.get_without_token(CONFIGURATION),
-            Affiliation::Unknown => return Err(not_own()),
-        };
+        if !is_identified {
+            return Err(not_own());
+        }
         // A standby may forward this request to a leader that does not answer. Its own status must still
         // arrive in time.
-        let call = call.within(node.wait.saturating_sub(began.elapsed()) * 3 / 4);
+        let call = node
+            .get(CONFIGURATION)
+            .within(node.wait.saturating_sub(began.elapsed()) * 3 / 4);
         let call = match responder {
             Responder::OnlyNode => without_forwarding(call),
             Responder::NodeOrLeader => call,
@@ -350,10 +368,8 @@ pub(super) async fn probe_node(
 /// Polls one node without its configuration, which stays that of `last`.
 pub(super) async fn pulse_node(node: NodeClient<'_>, last: &NodeResponse) -> NodeResponse {
     let began = Instant::now();
-    let (health, sys_leader) = tokio::join!(node.health(), node.sys_leader());
-    let health = match health {
-        Ok(health) => health,
-        Err(why) if sys_leader.is_ok() => HealthReply::missing(why),
+    let (health, sys_leader, _) = match node.read_status().await {
+        Ok(status) => status,
         Err(why) => {
             return NodeResponse::no_answer(last.url.clone(), last.id().cloned(), &why);
         }
@@ -422,7 +438,8 @@ fn combine(
     sys_leader: Result<SysLeader, RequestError>,
     configuration: Result<ConfigurationReply, RequestError>,
 ) -> Result<Answer, RequestError> {
-    if let Some(answer) = read_own_status(response, health, sys_leader, configuration.is_ok())? {
+    let is_known = matches!(configuration, Ok(_) | Err(RequestError::Withheld(_)));
+    if let Some(answer) = read_own_status(response, health, sys_leader, is_known)? {
         return Ok(answer);
     }
     match configuration {
@@ -437,6 +454,7 @@ fn combine(
             response.reported.hidden_leader = at.filter(|_| is_hidden);
             response.response.status = Some(ResponseStatus::Forwards);
         }
+        Err(RequestError::Withheld(identity)) => response.withhold(&identity),
         Err(why) if is_rejection(&why) => {
             let denied = matches!(why, RequestError::Denied { .. });
             let answer = denied.then(|| why.answer());

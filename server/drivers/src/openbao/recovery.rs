@@ -63,7 +63,9 @@ impl Openbao {
             .token
             .session()
             .is_some_and(|session| session.has_failed());
-        if self.awaits_login(&response) && !has_failed {
+        if response.withheld.is_some() {
+            probe.state = NodeState::Denied;
+        } else if self.awaits_login(&response) && !has_failed {
             probe.state = NodeState::Running;
         }
         let sys_leader = response.reported.sys_leader.as_ref();
@@ -108,8 +110,6 @@ impl Openbao {
             state.leader_url().or(balancer)
         };
         let leader = leader.ok_or("No member responds as the leader.")?;
-        let verified = self.node(&leader, WRITE_TIMEOUT).verified().await;
-        verified.map_err(|why| format!("No member responds as the leader: {why}."))?;
         let entry = api_url(&leader, TEST_ENTRY);
         let token = self.token.current();
         self.write_entry(&entry, token.as_ref()).await?;

@@ -140,12 +140,8 @@ impl Openbao {
         let url = api_url(member, "cubbyhole/quorate");
         while Instant::now() < until {
             let left = until.saturating_duration_since(Instant::now());
-            let Ok(node) = self.node(member, WRITE_TIMEOUT.min(left)).verified().await else {
-                tokio::time::sleep(NEXT_TRY).await;
-                continue;
-            };
             let call = self.client.post(&url, &body);
-            let call = call.within(node.wait);
+            let call = call.within(WRITE_TIMEOUT.min(left));
             let call = call.secret_header(TOKEN, self.token.current().as_ref());
             match WriteResult::of(call).await {
                 WriteResult::Failed => tokio::time::sleep(NEXT_TRY).await,

@@ -137,9 +137,6 @@ impl Openbao {
             not_sent("not-leader", text)
         };
         let address = address.ok_or_else(|| refusal("may be any member".to_owned()))?;
-        let node = self.node(&url, self.cluster.status_timeout * 2);
-        let verified = node.verified().await;
-        verified.map_err(|why| refusal(format!("does not report its status ({why})")))?;
         for _ in 0..LEADER_CHECKS {
             let call = self
                 .client

@@ -14,7 +14,6 @@ use quorate_model::Note;
 use super::{
     Openbao,
     answers::{SealStatus, SysLeader},
-    probe::not_own,
 };
 use crate::{
     common::wire_text::one_line,
@@ -55,9 +54,8 @@ impl Openbao {
         let status = node.get_without_token("sys/seal-status");
         let role = node.get_without_token("sys/leader");
         let snapshot = self.snapshot_call(&leader, self.cluster.change_timeout);
-        let cluster_id = self.cluster.state().cluster_id.clone();
         self.seal_test.renew(max_age, |last| async move {
-            let result = test(status, snapshot, role, cluster_id).await;
+            let result = test(status, snapshot, role).await;
             // An error shows nothing about the seal.
             result.unwrap_or(last.or(Some(Note::SealUntested)))
         });
@@ -66,25 +64,16 @@ impl Openbao {
 
 /// A static seal has its key in memory.
 fn has_key_service(status: &SealStatus) -> bool {
-    status.is_automatic() && status.seal != "static"
+    status.is_automatic() && status.seal_type() != "static"
 }
 
-async fn test(
-    status: Call,
-    snapshot: Call,
-    role: Call,
-    cluster_id: Option<String>,
-) -> Result<Option<Note>, RequestError> {
+async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, RequestError> {
     let status: SealStatus = status.json().await?;
     if !status.is_automatic() {
         return Ok(Some(Note::ManualUnseal));
     }
     if !has_key_service(&status) {
         return Ok(None);
-    }
-    // The request for the snapshot has the token.
-    if status.cluster_id != cluster_id {
-        return Err(not_own());
     }
     let has_timed_out = match is_complete(snapshot).await {
         Ok(true) => return Ok(None),
@@ -99,7 +88,7 @@ async fn test(
         return Err(RequestError::Broken);
     }
     Ok(Some(Note::SealUnusable {
-        seal: one_line(&status.seal, MOST_TYPE_CHARACTERS),
+        seal: one_line(status.seal_type(), MOST_TYPE_CHARACTERS),
         has_timed_out,
     }))
 }

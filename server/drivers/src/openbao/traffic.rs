@@ -39,7 +39,7 @@ impl Openbao {
         if self.cluster.state().address_book.is_shared(url) {
             return None;
         }
-        let node = self.node(url, wait).verified().await.ok()?;
+        let node = self.node(url, wait);
         let call = node.get("sys/metrics");
         let reply = without_forwarding(call).send().await.ok()?.success().ok()?;
         // The gauge with the ID is missing in the first seconds of a process.

@@ -293,6 +293,12 @@ impl ControllerClient {
         let (listed, early) = tokio::join!(self.list(&url, within), early);
         let (rows, proven) = match listed {
             Ok(listed) => listed,
+            Err(
+                ControllerError::Http(why @ RequestError::Withheld(_))
+                | ControllerError::SignIn(SignInError::Http(why @ RequestError::Withheld(_))),
+            ) => {
+                return NodeResponse::no_answer(url, expected, &why);
+            }
             Err(why) => {
                 let mut response = NodeResponse::new(url.clone(), expected, why.answer());
                 response.response.status = why.status().map(|_| ResponseStatus::NotServing);

@@ -62,6 +62,8 @@ impl Driver for TestDriver {
         NodeProbe::default()
     }
 
+    fn admit(&self, _nodes: &quorate_driver_api::RecoveryNodes) {}
+
     async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}
 
     fn credential_created_at(&self) -> Option<Timestamp> {

@@ -98,7 +98,7 @@ fn of_facts(facts: &PostgresFacts, is_attached: bool) -> Vec<CheckLine> {
             facts.is_exposed,
             CheckMark::Warning,
             "the connection does not require TLS with a verified certificate",
-            "Add sslmode=verify-full to the URL. Anybody who can change this traffic can become an administrator.",
+            "Set sslmode=verify-full in the URL. Anybody who can change this traffic can become an administrator.",
         ),
         (
             facts.has_tables && !is_attached,

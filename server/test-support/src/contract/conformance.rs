@@ -182,6 +182,15 @@ impl AgentUnderTest {
                 )?;
             }
         }
+        let anonymous = self.call(Method::GET, "identity").send().await;
+        let public = problem(anonymous.map_err(|error| error.to_string())?, 401).await?;
+        let identity = self.get("identity").await?;
+        for key in ["cluster_id", "member"] {
+            ensure(
+                public[key] == identity[key],
+                format!("the 401 of identity lacks `{key}`"),
+            )?;
+        }
         let change = self
             .call(Method::POST, "groups/default/changes")
             .json(&json!({}));

@@ -206,6 +206,11 @@ pub(super) fn note_issues(status: &ClusterStatus<'_>, note: &Note, found: &mut V
             Severity::Warning,
             text::source_failed(source, why, hint, *kept),
         ),
+        Note::SeedsOutdated { addresses } => cluster_issue(
+            IssueCode::SeedsOutdated,
+            Severity::Warning,
+            text::seeds_outdated(addresses),
+        ),
         // Only a maintenance warns of it.
         Note::RemovesSilentMembers { .. } | Note::ManualUnseal | Note::SealUntested => return,
         // `joining` reads it.

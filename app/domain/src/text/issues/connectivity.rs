@@ -191,3 +191,18 @@ pub fn source_failed(source: &str, why: &str, hint: &str, kept: u64) -> Statemen
         hint,
     )
 }
+
+#[must_use]
+pub fn seeds_outdated(addresses: &[String]) -> Statement {
+    let quoted: Vec<String> = addresses
+        .iter()
+        .map(|address| format!("\"{address}\""))
+        .collect();
+    say(
+        "No seed leads to a member any more. Quorate finds the cluster only by the addresses that it has saved.",
+        format!(
+            "Set seeds = [{}] for this cluster, and reload Quorate.",
+            quoted.join(", ")
+        ),
+    )
+}

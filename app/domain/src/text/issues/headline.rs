@@ -119,6 +119,7 @@ fn consequence(issue: &Issue, quorum: &Quorum, members: &[PictureMember]) -> Opt
         | Code::RateLimited
         | Code::RegisteredTwice
         | Code::SourceFailed
+        | Code::SeedsOutdated
         | Code::MembershipRemembered
         | Code::InMaintenance
         | Code::MaintenanceOverdue

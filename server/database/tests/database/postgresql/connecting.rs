@@ -109,6 +109,57 @@ async fn verify_full_needs_tls_the_right_authority_and_the_right_name() {
 }
 
 #[tokio::test]
+async fn remote_server_is_verified_by_default_and_the_advice_connects() {
+    let (server, database, postgres) = start();
+    let pinned = database.url_file.with_extension("pem");
+    // Only the resolver knows that these names lead to this machine.
+    let connect = async |host: &str, parameters: &str| {
+        let parameters = parameters.replace("FILE", pinned.to_str().unwrap());
+        let (port, name) = (server.port, &database.name);
+        fs::write(
+            &database.url_file,
+            format!("postgres://quorate@{host}:{port}/{name}?{parameters}"),
+        )
+        .unwrap();
+        postgres.connect().await
+    };
+    let error = refusal(connect("127.1", "").await);
+    assert!(error.contains("sslmode=disable"), "{error}");
+    connect("127.1", "sslmode=disable").await.unwrap();
+
+    // As PostgreSQL's manual creates it: an authority itself, with only a common name.
+    let key = KeyPair::generate().unwrap();
+    let mut own = CertificateParams::default();
+    own.distinguished_name.push(DnType::CommonName, "localhost");
+    own.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    let certificate = own.self_signed(&key).unwrap().pem();
+    fs::write(&pinned, &certificate).unwrap();
+    server.write_file("server.crt", &certificate);
+    server.write_file("server.key", &key.serialize_pem());
+    server.configure("ssl = on");
+    server.stop("fast");
+    server.start();
+
+    connect("localhost", "sslmode=verify-full&sslrootcert=FILE")
+        .await
+        .unwrap();
+    for parameters in [
+        "sslmode=verify-full",
+        "sslmode=verify-ca",
+        "sslrootcert=FILE",
+    ] {
+        let error = refusal(connect("127.0.0.1", parameters).await);
+        assert!(
+            error.contains("sslrootcert=FILE") && error.contains("sslmode=verify-ca"),
+            "{error}"
+        );
+    }
+    connect("127.0.0.1", "sslmode=verify-ca&sslrootcert=FILE")
+        .await
+        .unwrap();
+}
+
+#[tokio::test]
 async fn sslrootcert_is_the_only_authority_in_every_mode() {
     // Only a new process can get other authorities of the system.
     let Ok(system_file) = std::env::var("QUORATE_TEST_SYSTEM_AUTHORITIES") else {

@@ -87,3 +87,20 @@ fn rejects_configuration_with_unsafe_id() {
     assert!(reported("n1\\u202e").is_err());
     assert!(reported(&"n".repeat(10_000)).is_err());
 }
+
+#[test]
+fn seal_with_recovery_keys_is_automatic_whatever_its_type() {
+    let status = |seal: &str, has_recovery_keys: bool| -> SealStatus {
+        let status = serde_json::json!({
+            "type": seal, "initialized": true, "t": 3, "progress": 0, "recovery_seal": has_recovery_keys,
+        });
+        serde_json::from_value(status).unwrap()
+    };
+    let (hidden, shamir) = (status("shamir", true), status("shamir", false));
+    assert_eq!(hidden.unseal(), Some(Unseal::Automatic));
+    assert!(matches!(shamir.unseal(), Some(Unseal::Keys(_))));
+    // A node without data names the type, also in these versions.
+    assert!(!status("awskms", true).has_other_seal_than(&hidden));
+    assert!(status("awskms", true).has_other_seal_than(&status("transit", true)));
+    assert!(shamir.has_other_seal_than(&hidden));
+}

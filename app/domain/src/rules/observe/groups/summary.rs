@@ -107,6 +107,7 @@ const fn is_about_access(code: IssueCode) -> bool {
             | IssueCode::TwoClusters
             | IssueCode::RegisteredTwice
             | IssueCode::SourceFailed
+            | IssueCode::SeedsOutdated
             | IssueCode::PlanPaused
             | IssueCode::WorkUnreadable
             | IssueCode::PolicyActs
