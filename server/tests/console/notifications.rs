@@ -4,6 +4,7 @@ use std::{
     io::{BufRead as _, BufReader},
     process::{Child, Command, Stdio},
     sync::{Arc, Mutex},
+    time::Duration,
 };
 
 use axum::{
@@ -12,8 +13,9 @@ use axum::{
     http::{StatusCode, Uri},
 };
 use quorate::{configuration::Configuration, console::notifications::receivers};
+use quorate_control::Control;
 use quorate_domain::approval::Rule;
-use quorate_model::{AccessRole, ClusterSelector, Verb};
+use quorate_model::{AccessRole, ClusterSelector, IssueCode, Verb, Verdict};
 use quorate_test_base::{tools, wait};
 use quorate_test_console::console::{CLUSTER, Running, client, json};
 use serde_json::Value;
@@ -169,6 +171,158 @@ async fn webhook_receives_issue_with_link_to_its_cluster() {
     console.stop().await;
 }
 
+/// Starts a chat that responds to each text as `respond` decides. Returns its URL, and the texts that got the
+/// response `ok`.
+async fn chat(
+    respond: fn(&str) -> (StatusCode, &'static str),
+) -> (String, Arc<Mutex<Vec<String>>>) {
+    let shown: Arc<Mutex<Vec<String>>> = Arc::default();
+    let texts = Arc::clone(&shown);
+    let router = Router::new().fallback(move |body: String| {
+        let message: Value = serde_json::from_str(&body).unwrap();
+        let text = message["text"].as_str().unwrap();
+        let response = respond(text);
+        if response.1 == "ok" {
+            texts.lock().unwrap().push(text.to_owned());
+        }
+        std::future::ready(response)
+    });
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, router).await });
+    (url, shown)
+}
+
+fn chat_at(url: &str) -> quorate::console::notifications::Receiver {
+    configured(&format!("name = \"chat\"\nto = \"slack\"\nurl = {url:?}"))
+}
+
+async fn wait_for_text(shown: &Mutex<Vec<String>>, part: &str) {
+    wait::until(part, wait::DEFAULT, async || {
+        shown.lock().unwrap().iter().any(|text| text.contains(part))
+    })
+    .await;
+}
+
+/// The cause in the issue about a receiver.
+fn delivery_failure(control: &Control) -> Option<String> {
+    let operator = control.access.command_line_operator();
+    let mut issues = control.monitor.console_issues(&operator).into_iter();
+    let failure = issues.find(|issue| issue.code == IssueCode::NotificationFails)?;
+    failure.hint
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn error_in_body_is_no_delivery() {
+    let (url, _) = chat(|_| (StatusCode::OK, r#"{"errcode":310000,"errmsg":"hunter2"}"#)).await;
+    let error = chat_at(&url).send_test().await.unwrap_err();
+    assert!(error.contains("310000") && !error.contains("hunter2"));
+    let console = Running::with(|settings| settings.notify = vec![chat_at(&url)]).await;
+    console.cluster.kill("n2");
+    let cause = wait::for_some("the failure is an issue", wait::DEFAULT, async || {
+        delivery_failure(&console.control)
+    })
+    .await;
+    assert!(cause.contains("310000") && !cause.contains("hunter2"));
+    console.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rejected_message_blocks_no_later_one() {
+    let (url, shown) = chat(|text| {
+        if text.contains("forbidden") {
+            (StatusCode::BAD_REQUEST, "blocked by a filter")
+        } else {
+            (StatusCode::OK, "ok")
+        }
+    })
+    .await;
+    let console = Running::with(|settings| {
+        settings.notify = vec![chat_at(&url)];
+        settings.clusters[0].polling.idle = Duration::from_secs(1);
+    })
+    .await;
+    console.cluster.fault("n2", "a forbidden word");
+    wait::until("the failure is an issue", wait::DEFAULT, async || {
+        delivery_failure(&console.control).is_some()
+    })
+    .await;
+    console.cluster.kill("n4");
+    wait_for_text(&shown, "n4 ").await;
+    assert!(delivery_failure(&console.control).is_some());
+    console.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn chat_with_a_limit_gets_a_long_issue() {
+    let (url, shown) = chat(|text| {
+        if text.chars().count() > 2_000 {
+            (StatusCode::BAD_REQUEST, "too long")
+        } else {
+            (StatusCode::OK, "ok")
+        }
+    })
+    .await;
+    let console = Running::with(|settings| {
+        settings.notify = vec![chat_at(&url)];
+        settings.clusters[0].polling.idle = Duration::from_secs(1);
+    })
+    .await;
+    // Escaping makes this text four times as long.
+    let fault = format!("overflow {}", "& ".repeat(300));
+    for member in ["n2", "n4"] {
+        console.cluster.fault(member, &fault);
+    }
+    wait_for_text(&shown, "overflow").await;
+    console.stop().await;
+}
+
+/// Kills the voter n2, which is a warning until it counts as lost.
+async fn lose_voter(receiver: quorate::console::notifications::Receiver) -> Running {
+    let console = Running::with(|settings| {
+        settings.notify = vec![receiver];
+        let cluster = &mut settings.clusters[0];
+        cluster.polling.idle = Duration::from_secs(1);
+        cluster.registration.thresholds.silent_after_ms = 1_000;
+        cluster.registration.thresholds.lost_after_ms = 12_000;
+    })
+    .await;
+    wait::until("n2 has responded", wait::DEFAULT, async || {
+        let operator = console.control.access.command_line_operator();
+        let rows = console.control.monitor.rows(&operator);
+        rows.iter().any(|row| row.verdict == Verdict::Ok)
+    })
+    .await;
+    console.cluster.kill("n2");
+    console
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn webhook_learns_that_an_issue_has_become_critical() {
+    let received = Received::default();
+    let url = receiver(&received).await;
+    let hook = configured(&format!("name = \"hook\"\nto = \"webhook\"\nurl = {url:?}"));
+    let console = lose_voter(hook).await;
+    let reports = wait::for_some("the rise is sent", wait::DEFAULT, async || {
+        let received = received.lock().unwrap();
+        let issues = received
+            .iter()
+            .flat_map(|(_, body)| body["issues"].as_array().unwrap());
+        let reports: Vec<Value> = issues
+            .filter(|issue| issue["code"] == "member-unreachable")
+            .cloned()
+            .collect();
+        (reports.last()?["severity"] == "critical").then_some(reports)
+    })
+    .await;
+    let [warning, critical] = &reports[..] else {
+        panic!("{reports:?}");
+    };
+    assert_eq!(warning["severity"], "warning");
+    assert_eq!(warning["id"], critical["id"]);
+    console.stop().await;
+}
+
 /// Ends with the test.
 struct Alertmanager(Child, String);
 
@@ -235,6 +389,27 @@ mod full {
 
     mod needs_namespaces {
         use super::*;
+
+        #[tokio::test(flavor = "multi_thread")]
+        async fn critical_alert_replaces_the_warning() {
+            let data = tempfile::tempdir().unwrap();
+            let path = data.path().to_owned();
+            let alertmanager = tokio::task::spawn_blocking(move || Alertmanager::start(&path));
+            let alertmanager = alertmanager.await.unwrap();
+            let url = &alertmanager.1;
+            let receiver = configured(&format!(
+                "name = \"am\"\nto = \"alertmanager\"\nurl = {url:?}"
+            ));
+            let console = lose_voter(receiver).await;
+            for severity in ["warning", "critical"] {
+                wait::until(severity, wait::DEFAULT, async || {
+                    let alerts = alertmanager.alerts("n2").await;
+                    alerts.len() == 1 && alerts[0]["severity"] == severity
+                })
+                .await;
+            }
+            console.stop().await;
+        }
 
         #[tokio::test(flavor = "multi_thread")]
         async fn alertmanager_shows_alert_until_issue_ends() {

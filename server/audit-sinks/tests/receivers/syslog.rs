@@ -38,7 +38,7 @@ impl Rsyslog {
         let port_file = self.folder.join(format!("port-{}", self.number));
         let settings = self.folder.join("rsyslog.conf");
         let text = format!(
-            "global(workDirectory=\"{folder}\" maxMessageSize=\"1m\"\n\
+            "global(workDirectory=\"{folder}\"\n\
                defaultNetstreamDriver=\"gtls\"\n\
                defaultNetstreamDriverCAFile=\"{folder}/authority.pem\"\n\
                defaultNetstreamDriverCertFile=\"{folder}/server.pem\"\n\
@@ -189,6 +189,12 @@ async fn rsyslog_copy_verifies_log_and_reveals_truncation() {
     let data = tempfile::tempdir().unwrap();
     let control = Control::offline(data.path().to_owned()).await.unwrap();
     control.audit_log.start_copies(receivers()).await.unwrap();
+    // Longer than the 8 kB at which rsyslog cuts a message by default.
+    let long = "\u{1f600}".repeat(2_000);
+    let entry = control
+        .audit_log
+        .append_benchmark_entry(&long, Source::default());
+    entry.await.unwrap();
     write_and_wait(&control, dir, 20).await;
     control.stop().await;
     // A backup of the current state.

@@ -81,8 +81,6 @@ impl Kubernetes {
                 "    rules:",
                 &*format!("      caBundle: {authority}\n    rules:"),
             ),
-            ("# namespaceSelector:", "namespaceSelector:"),
-            ("    #   ", "      "),
             ("[openbao]", &*format!("[{NAMESPACE}]")),
         ];
         let webhook = install(program, "eviction-webhook.yaml", &changes);
