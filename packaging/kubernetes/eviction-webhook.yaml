@@ -1,5 +1,6 @@
 # Makes `kubectl drain` wait until the member in a pod may stop. Quorate allows the eviction of all other pods.
-# First give the API server its token (admission-configuration.yaml), then: kubectl apply -f eviction-webhook.yaml
+# First give the API server its token (admission-configuration.yaml), and set the URL and the namespaces below.
+# Then: kubectl apply -f eviction-webhook.yaml
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -15,10 +16,10 @@ webhooks:
         operations: [CREATE]
         resources: [pods/eviction]
         scope: Namespaced
-    # While Quorate is down, every eviction that this webhook covers fails. Limit it to the namespaces of members:
-    # namespaceSelector:
-    #   matchExpressions:
-    #     - {key: kubernetes.io/metadata.name, operator: In, values: [openbao]}
+    # While Quorate is down, every eviction that this webhook covers fails. List only the namespaces of members.
+    namespaceSelector:
+      matchExpressions:
+        - {key: kubernetes.io/metadata.name, operator: In, values: [openbao]}
     failurePolicy: Fail
     admissionReviewVersions: [v1]
     # An allowed eviction starts a maintenance.
