@@ -113,8 +113,9 @@ impl Syslog {
                 vec![state.sender.checkpoint(delivery, note, *time)]
             }
             DeliveryContent::Entries(entries) => {
-                let frame = |(_, bytes): &(u64, Vec<u8>)| state.sender.entry(&delivery.log, bytes);
-                entries.iter().map(frame).collect()
+                let messages =
+                    |(seq, bytes): &(u64, Vec<u8>)| state.sender.entry(&delivery.log, *seq, bytes);
+                entries.iter().flat_map(messages).collect()
             }
         };
         let (mut all, mut handed) = (Vec::new(), Vec::new());

@@ -1,7 +1,10 @@
 //! RFC 5424 messages. Verification uses the message text: a checkpoint as ASCII JSON, or the exact bytes of
 //! an entry. The structured data are for searching.
+//!
+//! A receiver cuts a long message without a word, so a long entry is sent in parts.
 
 use quorate_audit_log::copies::CopyDelivery;
+use quorate_audit_verify::tree::leaf;
 use quorate_model::{
     Timestamp,
     audit::{Entry, Outcome},
@@ -19,6 +22,10 @@ const MAX_MSGID: usize = 32;
 /// Maximum length of a structured data value, since receivers may have small limits.
 const MAX_VALUE: usize = 200;
 const MAX_SEQUENCE: u32 = 2_147_483_647;
+/// rsyslog cuts messages at 8 kB by default.
+const MAX_MESSAGE_BYTES: usize = 8_000;
+/// Leaves room for the longest header and structured data.
+const MAX_PART_BYTES: usize = 3_800;
 /// Marks a text that is not plain ASCII.
 const BOM: &str = "\u{feff}";
 
@@ -51,8 +58,8 @@ impl Sender {
         format!("{header} {} {text}", self.data(&own)).into_bytes()
     }
 
-    /// `bytes` is the entry as stored.
-    pub fn entry(&mut self, log: &str, bytes: &[u8]) -> Vec<u8> {
+    /// `bytes` is the entry as stored. One message, or one for each part of a long entry.
+    pub fn entry(&mut self, log: &str, seq: u64, bytes: &[u8]) -> Vec<Vec<u8>> {
         let entry: Option<Entry> = serde_json::from_slice(bytes).ok();
         let mut own = vec![("log", log.to_owned())];
         let (mut severity, mut time, mut kind) =
@@ -75,9 +82,16 @@ impl Sender {
         }
         let header = self.header(severity, &time, &kind);
         let mark = if bytes.is_ascii() { "" } else { BOM };
+        let sequence = self.sequence;
         let mut message = format!("{header} {} {mark}", self.data(&own)).into_bytes();
         message.extend_from_slice(bytes);
-        message
+        if message.len() <= MAX_MESSAGE_BYTES {
+            return vec![message];
+        }
+        // A gap in the numbers would look like a lost message.
+        self.sequence = sequence;
+        let message = |part: String| format!("{header} {} {part}", self.data(&own)).into_bytes();
+        parts(seq, bytes).into_iter().map(message).collect()
     }
 
     fn header(&self, severity: u8, time: &str, kind: &str) -> String {
@@ -107,6 +121,36 @@ impl Sender {
             self.sequence
         )
     }
+}
+
+/// ASCII JSON documents whose texts together are the entry. Each has the entry's leaf hash, which is all that
+/// verification needs.
+fn parts(seq: u64, bytes: &[u8]) -> Vec<String> {
+    let (mut texts, mut text, mut length) = (Vec::new(), String::new(), 0);
+    for c in String::from_utf8_lossy(bytes).chars() {
+        let escaped_length = match c {
+            '"' | '\\' => 2,
+            ' '..='~' => 1,
+            _ => 6 * c.len_utf16(),
+        };
+        if length + escaped_length > MAX_PART_BYTES {
+            texts.push(std::mem::take(&mut text));
+            length = 0;
+        }
+        text.push(c);
+        length += escaped_length;
+    }
+    texts.push(text);
+    let (hash, count) = (leaf(bytes), texts.len());
+    // Verification finds a part by its first key.
+    let document = |(index, text): (usize, &String)| {
+        format!(
+            r#"{{"quorate_entry":{seq},"leaf":"{hash}","part":{},"parts":{count},"text":{}}}"#,
+            index + 1,
+            ascii(&json!(text).to_string())
+        )
+    };
+    texts.iter().enumerate().map(document).collect()
 }
 
 /// A valid header field: visible ASCII, not empty.
@@ -155,6 +199,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use quorate_audit_log::copies::DeliveryContent;
+    use quorate_audit_verify::external_copies::ExternalCopies;
 
     use super::*;
 
@@ -198,18 +243,57 @@ mod tests {
     #[test]
     fn entry_message_preserves_every_byte() {
         let stored = r#"{"seq":7,"time":"2026-11-21T14:00:00.000Z","kind":"refusal","action":"promote","actor":{"issuer":"local","subject":"0193","name":"a]da","means":"password"},"outcome":"refused","text":"Größe"}"#;
-        let message = sender().entry("log", stored.as_bytes());
+        let message = sender().entry("log", 7, stored.as_bytes()).concat();
         let text = String::from_utf8(message).unwrap();
         assert!(text.starts_with("<108>1 2026-11-21T14:00:00.000Z raft-1 quorate 7 refusal ["));
         assert!(text.contains("actor=\"a\\]da\""), "{text}");
         assert!(text.contains("outcome=\"refused\""), "{text}");
         assert!(text.ends_with(&format!("] {BOM}{stored}")), "{text}");
         // Invalid entries are sent unchanged.
-        let text = String::from_utf8(sender().entry("log", b"{}")).unwrap();
+        let text = String::from_utf8(sender().entry("log", 8, b"{}").concat()).unwrap();
         assert!(
             text.starts_with("<110>1 - raft-1 quorate 7 entry ["),
             "{text}"
         );
+    }
+
+    #[test]
+    fn entry_of_any_length_fits_and_verifies() {
+        let wide = "\u{1f600}".repeat(MAX_VALUE);
+        for unit in ["a", "\\\"", "\u{f6}", "\u{1f600}", "{\\\"seq\\\":9}"] {
+            for count in [0, 500, 1_500, 5_000, 7_900, 20_000] {
+                let text = unit.repeat(count);
+                let stored = format!(
+                    r#"{{"seq":7,"time":"2026-11-21T14:00:00.000Z","kind":"refusal","action":"{wide}","cluster":"{wide}","actor":{{"issuer":"local","subject":"0193","name":"{wide}","means":"password"}},"outcome":"refused","text":"{text}"}}"#
+                );
+                let mut sender = Sender {
+                    hostname: "h".repeat(MAX_HOSTNAME),
+                    process: u32::MAX,
+                    sequence: 0,
+                };
+                let messages = sender.entry(&wide, 7, stored.as_bytes());
+                assert_eq!(usize::try_from(sender.sequence).unwrap(), messages.len());
+                assert!(
+                    messages
+                        .iter()
+                        .all(|message| message.len() <= MAX_MESSAGE_BYTES)
+                );
+                let lines = String::from_utf8(messages.join(&b'\n')).unwrap();
+                assert!(lines.contains("outcome=\"refused\""));
+                let mut copies = ExternalCopies::default();
+                copies.read(&lines).unwrap();
+                assert_eq!(copies.entries[&7], leaf(stored.as_bytes()));
+                assert!(copies.entries.len() == 1 && copies.differing.is_empty());
+                assert_eq!(copies.cut, 0);
+
+                let text_of = |part: &String| {
+                    let part: serde_json::Value = serde_json::from_str(part).unwrap();
+                    part["text"].as_str().unwrap().to_owned()
+                };
+                let joined: String = parts(7, stored.as_bytes()).iter().map(text_of).collect();
+                assert_eq!(joined, stored);
+            }
+        }
     }
 
     #[test]
