@@ -66,8 +66,10 @@ pub struct NotifiedIssue {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Notification {
     pub sent_at: Timestamp,
-    /// The issues that started or ended. Empty if only `open` or `missed` is of interest.
+    /// The issues that started, became more severe or ended. Empty if only `open` or `missed` is of interest.
     pub issues: Vec<NotifiedIssue>,
+    /// Those of `issues` that became more severe, with the severity that the receiver knows.
+    pub superseded: Vec<NotifiedIssue>,
     /// Changes that were over before the receiver could be reached.
     pub missed: u32,
     /// The issues that the receiver knows and that still exist.
@@ -370,6 +372,7 @@ impl Delivery {
         };
         Some(Notification {
             sent_at: now,
+            superseded: self.state.superseded_by(&issues),
             issues,
             missed,
             open,

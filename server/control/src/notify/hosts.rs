@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_domain::host_outage::{
     LocatedIssue, MemberKey, keys_of, members_of, merge, silent_key,
 };
-use quorate_model::{ClusterName, Issue, Timestamp};
+use quorate_model::{ClusterName, Issue, Severity, Timestamp};
 
 use super::NotifiedIssue;
 
@@ -37,7 +37,10 @@ impl ReportedHosts {
     ) -> Vec<LocatedIssue> {
         let is_visible =
             |issue: &Issue| members_of(issue).iter().all(|member| sees(&member.cluster));
-        let silent: BTreeSet<MemberKey> = issues.iter().filter_map(silent_key).collect();
+        let silent: BTreeMap<MemberKey, Severity> = issues
+            .iter()
+            .filter_map(|located| Some((silent_key(located)?, located.1.severity)))
+            .collect();
         let outage_of: BTreeMap<MemberKey, &Issue> = hosts
             .outages
             .iter()
@@ -69,15 +72,20 @@ impl ReportedHosts {
                 .map_or(now, |at| now.min(*at));
             self.0.insert(known.id.clone(), complete_at);
             let is_returning = now.since(complete_at) < RETURN_WITHIN_MS
-                && keys_of(&known.issue).any(|key| silent.contains(&key));
+                && keys_of(&known.issue).any(|key| silent.contains_key(&key));
             if outage.is_some() || is_returning {
                 covered.extend(keys_of(&known.issue));
                 let newest = outage
                     .filter(|outage| is_visible(outage))
                     .unwrap_or(&known.issue);
+                // It stands for its members, also for one that stays away after the others are back.
+                let severity = keys_of(&known.issue)
+                    .filter_map(|key| silent.get(&key).copied())
+                    .fold(newest.severity, Severity::max);
                 lasting.push((
                     None,
                     Issue {
+                        severity,
                         host: known.issue.host.clone(),
                         ..newest.clone()
                     },
@@ -99,12 +107,12 @@ impl ReportedHosts {
 
 #[cfg(test)]
 mod tests {
-    use quorate_model::{HostedMember, IssueCode, IssueHost, Severity, Statement};
+    use quorate_model::{HostedMember, IssueCode, IssueHost, Statement};
 
     use super::*;
 
     #[test]
-    fn member_that_stays_away_gets_its_own_issue() {
+    fn member_that_stays_away_raises_the_outage_and_then_gets_its_own_issue() {
         let start = Timestamp::default();
         let issue = |code| {
             Issue::new(
@@ -142,7 +150,11 @@ mod tests {
             (RETURN_WITHIN_MS - 1, IssueCode::HostDown),
             (RETURN_WITHIN_MS, IssueCode::MemberUnreachable),
         ] {
-            let silent = vec![(Some("b".into()), issue(IssueCode::MemberUnreachable))];
+            let lost = Issue {
+                severity: Severity::Critical,
+                ..issue(IssueCode::MemberUnreachable)
+            };
+            let silent = vec![(Some("b".into()), lost)];
             let merged = reported.merge(
                 silent,
                 &CurrentHosts::default(),
@@ -151,8 +163,8 @@ mod tests {
                 start.plus_ms(after_ms),
             );
             assert_eq!(
-                Vec::from_iter(merged.iter().map(|(_, issue)| issue.code)),
-                [expected]
+                Vec::from_iter(merged.iter().map(|(_, issue)| (issue.code, issue.severity))),
+                [(expected, Severity::Critical)]
             );
         }
     }

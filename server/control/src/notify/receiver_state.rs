@@ -23,9 +23,6 @@ const STABLE_MS: u64 = 1_000;
 /// An issue that returns this soon after its reported end is flickering. Its next end is reported
 /// only when it has been gone for as long.
 const FLICKER_MS: u64 = 10 * 60 * 1_000;
-/// An issue that becomes more severe this long after its start is reported again, for example a
-/// certificate that was not renewed.
-const REMINDER_MS: u64 = 60 * 60 * 1_000;
 
 /// An issue, and the cluster that it is about; `None` for Quorate itself.
 pub(crate) type Located = (Option<ClusterName>, Issue);
@@ -74,13 +71,11 @@ impl TrackedIssue {
         }
     }
 
-    /// The issue still exists. What the receiver knows does not change, except for a reminder.
-    fn update(&mut self, issue: &Issue, now: Timestamp) {
+    /// The issue still exists. What the receiver knows changes only if it has become more severe.
+    fn update(&mut self, issue: &Issue) {
         self.issue.ended_at = None;
         self.issue.is_resolved = false;
-        let is_reminder =
-            issue.severity > self.issue.issue.severity && now.since(self.started_at) >= REMINDER_MS;
-        if self.reported.is_none() || is_reminder {
+        if self.reported.is_none() || issue.severity > self.issue.issue.severity {
             let since = self.issue.issue.since;
             self.issue.issue = Issue {
                 since,
@@ -115,7 +110,7 @@ impl ReceiverState {
                 Some(mut tracked) if !tracked.is_closed() => {
                     let has_returned = tracked.is_over() && self.is_unreachable;
                     self.missed = self.missed.saturating_add(u32::from(has_returned));
-                    tracked.update(issue, now);
+                    tracked.update(issue);
                     self.issues.push(tracked);
                 }
                 closed if issue.severity >= severity => {
@@ -191,8 +186,8 @@ impl ReceiverState {
         }
     }
 
-    /// What the receiver should be sent now: the issues that started or ended, and the number of
-    /// changes that it missed. `None` if it is not due anything yet.
+    /// What the receiver should be sent now: the issues that started, rose or ended, and the number
+    /// of changes that it missed. `None` if it is not due anything yet.
     pub(crate) fn due(&self, now: Timestamp) -> Option<(Vec<NotifiedIssue>, u32)> {
         let changed = self.issues.iter().filter_map(|tracked| {
             let due_ms = tracked.due_ms(now).filter(|due_ms| *due_ms >= STABLE_MS)?;
@@ -220,6 +215,21 @@ impl ReceiverState {
         let known = self.issues.iter();
         let known = known.filter(|tracked| !tracked.is_over() && tracked.reported.is_some());
         known.map(|tracked| tracked.issue.clone()).collect()
+    }
+
+    /// Those of `issues` that the receiver knows with a lower severity, with that severity.
+    pub(crate) fn superseded_by(&self, issues: &[NotifiedIssue]) -> Vec<NotifiedIssue> {
+        let ids: BTreeSet<&String> = issues.iter().map(|issue| &issue.id).collect();
+        let former = |tracked: &TrackedIssue| {
+            let severity = tracked.reported?;
+            let has_risen = severity != tracked.issue.issue.severity;
+            (has_risen && ids.contains(&tracked.issue.id)).then(|| {
+                let mut former = tracked.issue.clone();
+                former.issue.severity = severity;
+                former
+            })
+        };
+        self.issues.iter().filter_map(former).collect()
     }
 
     /// The receiver has accepted a notification with these issues.

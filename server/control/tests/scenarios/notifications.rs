@@ -1,8 +1,11 @@
 //! Notifications about a simulated cluster, to a receiver that can be unreachable.
 
-use std::sync::{
-    Arc, Mutex,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use futures::future::BoxFuture;
@@ -55,7 +58,7 @@ impl Receiver {
         self.accepted.lock().unwrap().clone()
     }
 
-    /// How often it received the start and the end of this issue.
+    /// How often it received the start and the end of this issue. A rise of its severity is neither.
     pub fn reports_about(&self, subject: Subject) -> (usize, usize) {
         let (code, member) = subject;
         let accepted = self.accepted.lock().unwrap();
@@ -67,7 +70,12 @@ impl Receiver {
                     && issue.issue.member.as_ref().map(MemberId::as_str) == member
             });
         let (ended, started): (Vec<_>, Vec<_>) = issues.partition(|issue| issue.ended_at.is_some());
-        (started.len(), ended.len())
+        let mut severities = BTreeMap::new();
+        let starts = started.iter().filter(|start| {
+            let known = severities.insert(start.id.clone(), start.issue.severity);
+            known.is_none_or(|known| known >= start.issue.severity)
+        });
+        (starts.count(), ended.len())
     }
 
     pub async fn wait_for_reports(&self, subject: Subject, firing: usize, resolved: usize) {

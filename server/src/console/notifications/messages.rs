@@ -18,6 +18,8 @@ use super::chat_text;
 const LISTED: usize = 20;
 /// How long an alert lasts without being sent again: longer than a restart of Quorate.
 const ALERT_LIFE_MS: u64 = 10 * 60 * 1_000;
+/// An alert ends at once only if its end is in the past, also by the clock of Alertmanager.
+const CLOCK_MARGIN_MS: u64 = 5_000;
 const TEST_ALERT_LIFE_MS: u64 = 60 * 1_000;
 
 /// URLs of Quorate's pages.
@@ -125,14 +127,34 @@ fn slack_issue(notified: &NotifiedIssue, links: &Links) -> String {
     lines.join("\n")
 }
 
-/// All issues that exist, as Alertmanager expects it, and those that have ended.
+/// All issues that exist, as Alertmanager expects it, and those that have ended. The severity is a label,
+/// so a rise starts one alert and ends another.
 pub fn alertmanager(notification: &Notification, links: &Links) -> Vec<Value> {
     let Notification { issues, open, .. } = notification;
     let changed: BTreeSet<&String> = issues.iter().map(|issue| &issue.id).collect();
     let unchanged = open.iter().filter(|issue| !changed.contains(&issue.id));
-    let all = issues.iter().chain(unchanged);
+    let sent_at = notification.sent_at;
+    let end = |former: &NotifiedIssue| NotifiedIssue {
+        ended_at: Some(sent_at.minus_ms(CLOCK_MARGIN_MS)),
+        ..former.clone()
+    };
+    let superseded: Vec<NotifiedIssue> = notification.superseded.iter().map(end).collect();
+    let all = issues.iter().chain(&superseded).chain(unchanged);
+    let firing: BTreeSet<String> = all
+        .clone()
+        .filter(|issue| issue.ended_at.is_none())
+        .flat_map(|issue| alerts_of(issue, sent_at, links))
+        .map(|alert| alert["labels"].to_string())
+        .collect();
+    // Issues that differ only in their texts share an alert, which lasts as long as one of them.
     let alerts: Vec<Value> = all
-        .flat_map(|issue| alerts_of(issue, notification.sent_at, links))
+        .flat_map(|issue| {
+            let mut alerts = alerts_of(issue, sent_at, links);
+            if issue.ended_at.is_some() {
+                alerts.retain(|alert| !firing.contains(&alert["labels"].to_string()));
+            }
+            alerts
+        })
         .collect();
     let parts = alerts.chunks(NOTIFIED_ISSUES.most_usize());
     parts.map(Value::from).collect()
@@ -243,6 +265,7 @@ mod tests {
                     ..notified("4", "removed", ended)
                 },
             ],
+            superseded: Vec::new(),
             missed: 2,
             open: vec![known],
         }
@@ -312,6 +335,31 @@ mod tests {
                 "no-leader keys 2026-11-21T14:12:56.000Z",
             ]
         );
+    }
+
+    #[test]
+    fn rise_ends_the_old_alert_unless_another_issue_shares_it() {
+        let mut notification = notification();
+        notification.sent_at = notification.sent_at.plus_ms(60_000);
+        notification.issues.truncate(1);
+        notification.open.clear();
+        let mut former = notification.issues[0].clone();
+        former.issue.severity = Severity::Warning;
+        notification.superseded = vec![former.clone()];
+        let sent = |notification: &Notification| -> Vec<String> {
+            let alerts = alertmanager(notification, &links()).remove(0);
+            let summary = |alert: &Value| {
+                format!("{} {}", alert["labels"]["severity"], alert["endsAt"]).replace('"', "")
+            };
+            alerts.as_array().unwrap().iter().map(summary).collect()
+        };
+        let critical = "critical 2026-11-21T14:13:56.000Z";
+        let ended = "warning 2026-11-21T14:03:51.000Z";
+        assert_eq!(sent(&notification), [critical, ended]);
+        former.id = "5".to_owned();
+        notification.open = vec![former];
+        let lasting = "warning 2026-11-21T14:13:56.000Z";
+        assert_eq!(sent(&notification), [critical, lasting]);
     }
 
     #[test]

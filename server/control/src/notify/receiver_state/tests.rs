@@ -77,8 +77,8 @@ fn start_and_end_are_each_reported_once_within_seconds() {
     receiver.finds(MemberUnreachable, Severity::Warning);
     receiver.finds(NoLeader, Severity::Info);
     assert_eq!(receiver.sent_between(0, 3_001), ["+member-unreachable"]);
-    // More severe a minute later, and with another text each second.
-    receiver.finds(MemberUnreachable, Severity::Critical);
+    receiver.no_longer_finds(MemberUnreachable);
+    receiver.also_finds(MemberUnreachable, Severity::Warning, "Another text.");
     assert!(receiver.sent_between(4_000, 30 * MINUTE).is_empty());
     receiver.no_longer_finds(MemberUnreachable);
     let end = receiver.sent_between(30 * MINUTE, 30 * MINUTE + 4_000);
@@ -191,6 +191,48 @@ fn issue_that_becomes_more_severe_after_hours_is_reported_again() {
     receiver.no_longer_finds(CertificateExpires);
     let sent = receiver.sent_between(180 * MINUTE, 181 * MINUTE);
     assert_eq!(sent, ["-certificate-expires"]);
+}
+
+#[test]
+fn rise_is_reported_at_once_and_only_once() {
+    let mut receiver = Receiver::default();
+    receiver.finds(MemberUnreachable, Severity::Warning);
+    assert_eq!(receiver.sent_between(0, MINUTE).len(), 1);
+    receiver.finds(MemberUnreachable, Severity::Critical);
+    let sent = receiver.sent_between(MINUTE, MINUTE + 1);
+    assert_eq!(sent, ["+member-unreachable"]);
+    // After a restart, the member is a warning until it counts as lost again.
+    receiver.restart();
+    for (minute, severity) in [(2, Severity::Warning), (3, Severity::Critical)] {
+        receiver.finds(MemberUnreachable, severity);
+        let sent = receiver.sent_between(minute * MINUTE, (minute + 1) * MINUTE);
+        assert!(sent.is_empty(), "{sent:?}");
+    }
+}
+
+#[test]
+fn undelivered_rise_supersedes_the_known_severity_after_a_restart() {
+    for has_ended in [false, true] {
+        let mut receiver = Receiver::default();
+        receiver.finds(MemberUnreachable, Severity::Warning);
+        assert_eq!(receiver.sent_between(0, MINUTE).len(), 1);
+        receiver.is_down = true;
+        receiver.finds(MemberUnreachable, Severity::Critical);
+        receiver.sent_between(MINUTE, 2 * MINUTE);
+        receiver.restart();
+        if has_ended {
+            receiver.no_longer_finds(MemberUnreachable);
+        }
+        receiver.sent_between(2 * MINUTE, 3 * MINUTE);
+        let now = Timestamp::from_unix_ms(3 * MINUTE);
+        let (issues, _missed) = receiver.state.due(now).unwrap();
+        assert_eq!(issues[0].issue.severity, Severity::Critical);
+        let superseded = receiver.state.superseded_by(&issues);
+        assert_eq!(superseded[0].id, issues[0].id);
+        assert_eq!(superseded[0].issue.severity, Severity::Warning);
+        receiver.state.accepted(&issues);
+        assert!(receiver.state.superseded_by(&issues).is_empty());
+    }
 }
 
 #[test]
