@@ -56,6 +56,26 @@ const CREDENTIALS: &str = "check the credentials";
 const ITS_LOG: &str = "check the log of that server";
 const MAX_CAUSE_CHARS: usize = 200;
 
+/// Why a receiver has not accepted a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeliveryFailure {
+    /// Readable, and without secrets.
+    pub reason: String,
+    /// The receiver works and has refused this message. It may accept another one.
+    pub is_rejection: bool,
+}
+
+impl DeliveryFailure {
+    /// The receiver cannot take any message at the moment.
+    #[must_use]
+    pub const fn unavailable(reason: String) -> Self {
+        Self {
+            reason,
+            is_rejection: false,
+        }
+    }
+}
+
 /// The first known error code in `response`, and what to do.
 fn known_code(response: &str) -> Option<(&'static str, &'static str)> {
     let mut words = response.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');

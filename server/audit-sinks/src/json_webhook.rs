@@ -1,15 +1,17 @@
 //! Posts small JSON documents, such as notifications.
 
-use quorate_model::{Secret, remote};
+use quorate_model::{
+    Secret,
+    remote::{self, DeliveryFailure},
+};
 use reqwest::{Client, Response, header};
 use serde_json::Value;
-use url::{Position, Url};
+use url::Url;
 
 use crate::{SinkError, TlsCredentials, http_client};
 
-/// Shorter parts of a URL are no secrets.
-const SHORTEST_SECRET: usize = 12;
-const QUOTED_CHARS: usize = 160;
+/// A longer number in a response is not shown: it could be a credential.
+const MAX_SHOWN_CODE: u64 = 999_999;
 
 pub struct JsonWebhook {
     client: Client,
@@ -39,36 +41,22 @@ impl JsonWebhook {
         http_client::send(request).await.map(|_| ())
     }
 
-    /// # Errors
-    /// A status other than 200 to 299, or the reason why there is none.
-    pub async fn post(&self, document: &Value) -> Result<(), String> {
-        http_client::taken(self.send(document).await?).await
-    }
-
-    /// Like [`Self::post`], but returns the start of the response too. Only for the terminal of the
-    /// administrator who tests the receiver: the response can contain anything.
+    /// Returns the status with which the receiver has accepted the document.
     ///
     /// # Errors
-    /// The same text for a status other than 200 to 299, or the reason why there is none.
-    pub async fn post_and_quote(&self, document: &Value) -> Result<String, String> {
-        let response = self.send(document).await?;
+    /// A status other than 200 to 299, an error in the body, or the reason why there is no response.
+    pub async fn post(&self, document: &Value) -> Result<u16, DeliveryFailure> {
+        let response = self.send(document).await;
+        let response = response.map_err(DeliveryFailure::unavailable)?;
         let status = response.status();
-        if status.is_redirection() {
-            return Err(remote::failed_response(status.as_u16(), ""));
-        }
-        let text = http_client::text(response).await.unwrap_or_default();
-        let hide = |text: String, secret: &str| text.replace(secret, "***");
-        let text = self.secrets().into_iter().fold(text, hide);
-        let start: String = text.trim().chars().take(QUOTED_CHARS).collect();
-        let quoted = match start.replace(char::is_control, " ") {
-            start if start.is_empty() => format!("status {}", status.as_u16()),
-            start => format!("status {}: {start}", status.as_u16()),
+        let body = match http_client::text(response).await {
+            Ok(body) => body,
+            // The missing part may have reported an error.
+            Err(reason) if status.is_success() => return Err(DeliveryFailure::unavailable(reason)),
+            Err(_) => String::new(),
         };
-        if status.is_success() {
-            Ok(quoted)
-        } else {
-            Err(quoted)
-        }
+        let status = status.as_u16();
+        failure(status, &body).map_or(Ok(status), Err)
     }
 
     async fn send(&self, document: &Value) -> Result<Response, String> {
@@ -80,11 +68,97 @@ impl JsonWebhook {
         }
         http_client::send(request).await
     }
+}
 
-    /// What a response may repeat and nobody should read, for example in "Cannot POST /hooks/…".
-    fn secrets(&self) -> Vec<&str> {
-        let parts = self.url[Position::BeforePath..].split(['/', '?', '&', '=']);
-        let parts = parts.filter(|part| part.len() >= SHORTEST_SECRET);
-        parts.chain(self.token.iter().map(Secret::reveal)).collect()
+/// Never has text of the response, which may repeat the secret in the URL.
+fn failure(status: u16, body: &str) -> Option<DeliveryFailure> {
+    if !(200..300).contains(&status) {
+        return Some(DeliveryFailure {
+            reason: remote::failed_response(status, body),
+            is_rejection: (400..500).contains(&status) && !matches!(status, 408 | 429),
+        });
+    }
+    let document: Value = serde_json::from_str(body).unwrap_or_default();
+    let code = error_number(&document);
+    // Slack's API and Rocket.Chat; Slack's webhooks respond with a bare code.
+    let is_refused = document["ok"] == false
+        || document["success"] == false
+        || remote::error_code(body) == Some(body.trim());
+    if code.is_none() && !is_refused {
+        return None;
+    }
+    let reason = match code.filter(|code| code.unsigned_abs() <= MAX_SHOWN_CODE) {
+        Some(code) => {
+            format!("status {status} with error {code}: look it up in the receiver's documentation")
+        }
+        None if remote::error_code(body).is_some() => remote::failed_response(status, body),
+        None => format!("status {status} with an error: check the settings of the webhook"),
+    };
+    Some(DeliveryFailure {
+        reason,
+        is_rejection: true,
+    })
+}
+
+/// `errcode` of DingTalk and WeCom; `code` next to `msg`, or `StatusCode`, of Feishu and Lark.
+fn error_number(document: &Value) -> Option<i64> {
+    let number = |key: &str| {
+        let value = &document[key];
+        let number = value.as_i64().or_else(|| value.as_str()?.parse().ok());
+        number.filter(|number| *number != 0)
+    };
+    // Other receivers repeat the HTTP status in such fields, or return the number of a ticket as `code`.
+    let code = number("code").filter(|_| document["msg"].is_string());
+    let code = code.or_else(|| number("StatusCode"));
+    number("errcode").or(code.filter(|code| !(200..300).contains(code)))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[test]
+    fn responses_without_an_error_are_deliveries() {
+        for body in [
+            "",
+            "ok",
+            "1",
+            "[]",
+            r#"{"errcode":0,"errmsg":"ok"}"#,
+            r#"{"code":0,"msg":"success","StatusCode":0}"#,
+            r#"{"code":200,"msg":"stored"}"#,
+            r#"{"code":4711,"title":"a new ticket"}"#,
+            r#"{"ok":true,"success":true}"#,
+        ] {
+            assert_eq!(failure(200, body), None, "{body}");
+        }
+    }
+
+    #[test]
+    fn error_in_body_is_a_rejection_that_quotes_no_text() {
+        for (body, expected) in [
+            (r#"{"errcode":310000,"errmsg":"hunter2"}"#, "error 310000"),
+            (r#"{"errcode":"-1","errmsg":"hunter2"}"#, "error -1"),
+            (r#"{"errcode":123456789012}"#, "an error"),
+            (r#"{"code":19024,"msg":"hunter2"}"#, "error 19024"),
+            (r#"{"StatusCode":1,"StatusMessage":"hunter2"}"#, "error 1"),
+            (r#"{"ok":false,"error":"invalid_token"}"#, "invalid_token"),
+            (r#"{"success":false,"error":"hunter2"}"#, "an error"),
+            ("channel_not_found\n", "channel_not_found"),
+        ] {
+            let found = failure(200, body).unwrap();
+            assert!(found.is_rejection, "{body}");
+            assert!(found.reason.contains(expected), "{found:?}");
+            assert!(!found.reason.contains("hunter2"), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn overload_is_no_rejection() {
+        let is_rejection = |status: u16| failure(status, "").unwrap().is_rejection;
+        assert_eq!([400, 403, 413].map(is_rejection), [true; 3]);
+        assert_eq!([302, 408, 429, 503].map(is_rejection), [false; 4]);
     }
 }

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use quorate_domain::{host_outage::members_of, text};
 use quorate_model::{
     ClusterName, ClusterSelector, ClusterSummary, EventKind, Issue, Severity, Timestamp,
+    remote::DeliveryFailure,
 };
 use serde::{Deserialize, Serialize};
 use tokio::{sync::watch, time::Instant};
@@ -23,11 +24,13 @@ use crate::{Core, Monitor, Result, approvals::ApprovalService};
 pub(crate) mod deliveries;
 mod hosts;
 mod receiver_state;
+mod rejected;
 mod relevant;
 pub(crate) mod store;
 
 use hosts::{CurrentHosts, ReportedHosts};
 pub(crate) use receiver_state::ReceiverState;
+use rejected::RejectedReports;
 use store::NotificationTable;
 
 /// How often issues are compared with what the receivers know.
@@ -96,9 +99,16 @@ pub trait NotificationReceiver: Send + Sync {
     /// Where its messages go. It may contain a secret.
     fn destination(&self) -> &str;
 
+    /// How many of these issues, from the first on, one notification can carry. The others follow.
+    fn capacity_for(&self, issues: &[NotifiedIssue]) -> usize {
+        issues.len()
+    }
+
     /// Returns `Ok` once the receiver has accepted the notification, within a time limit of its own.
-    /// The error is a readable reason without secrets.
-    fn send<'a>(&'a self, notification: &'a Notification) -> BoxFuture<'a, Result<(), String>>;
+    fn send<'a>(
+        &'a self,
+        notification: &'a Notification,
+    ) -> BoxFuture<'a, Result<(), DeliveryFailure>>;
 }
 
 /// Hands the loop of a receiver its present settings.
@@ -176,8 +186,10 @@ impl Notifications {
                 receiver,
                 state: state.unwrap_or_default(),
                 hosts: ReportedHosts::default(),
+                rejected: RejectedReports::default(),
                 failed_attempts: 0,
                 next_attempt: Instant::now(),
+                next_retry: Instant::now(),
                 last_sent: None,
             };
             self.core.loops.spawn(delivery.run(configured));
@@ -239,9 +251,12 @@ struct Delivery {
     receiver: Arc<dyn NotificationReceiver>,
     state: ReceiverState,
     hosts: ReportedHosts,
+    rejected: RejectedReports,
     /// Since the last success.
     failed_attempts: u32,
     next_attempt: Instant,
+    /// What the receiver has rejected waits until then.
+    next_retry: Instant,
     last_sent: Option<Instant>,
 }
 
@@ -268,6 +283,8 @@ impl Delivery {
                     self.receiver = Arc::clone(&configured.borrow_and_update());
                     // The reload may have corrected its address.
                     self.next_attempt = Instant::now();
+                    self.next_retry = Instant::now();
+                    self.rejected = RejectedReports::default();
                     continue;
                 }
                 _ = round => {}
@@ -358,18 +375,23 @@ impl Delivery {
             .collect()
     }
 
-    fn due(&self, now: Timestamp) -> Option<Notification> {
+    fn due(&mut self, now: Timestamp) -> Option<Notification> {
         let open = self.state.open();
         let repeat_every = self.receiver.settings().repeat_every;
         let is_repeat_due = repeat_every.is_some_and(|every| {
             let last_sent = self.last_sent;
             !open.is_empty() && last_sent.is_none_or(|last_sent| last_sent.elapsed() >= every)
         });
-        let (issues, missed) = match self.state.due(now) {
-            Some(due) => due,
-            None if is_repeat_due => (Vec::new(), 0),
-            None => return None,
-        };
+        let (due, missed) = self.state.due(now).unwrap_or_default();
+        // Open alerts must not expire because each repetition goes with a rejected issue.
+        let is_retry_due = !is_repeat_due && Instant::now() >= self.next_retry;
+        let mut issues = self.rejected.select(due, is_retry_due);
+        let capacity = self.receiver.capacity_for(&issues);
+        issues.truncate(capacity.max(1));
+        let is_due = !issues.is_empty() || is_repeat_due || (missed > 0 && is_retry_due);
+        if !is_due {
+            return None;
+        }
         Some(Notification {
             sent_at: now,
             superseded: self.state.superseded_by(&issues),
@@ -410,15 +432,22 @@ impl Delivery {
         let mut failing = self.service.monitor.failing_receivers.0.lock();
         match result {
             Ok(()) => {
-                failing.remove(name);
                 self.state.accepted(&notification.issues);
+                if self.rejected.is_empty() {
+                    failing.remove(name);
+                } else {
+                    // A rejected issue that ends undelivered counts as missed.
+                    self.state.failed();
+                }
                 self.failed_attempts = 0;
                 self.last_sent = Some(Instant::now());
                 let count = u32::try_from(notification.issues.len()).unwrap_or(u32::MAX);
                 self.next_attempt =
                     Instant::now() + PAUSE_PER_ISSUE.saturating_mul(count).min(PAUSE_MAX);
+                self.next_retry = self.next_attempt;
             }
-            Err(error) => {
+            Err(failure) => {
+                let error = failure.reason;
                 if self.failed_attempts == 0 {
                     tracing::warn!(receiver = name, error, "cannot deliver a notification");
                 } else {
@@ -427,7 +456,19 @@ impl Delivery {
                 }
                 self.state.failed();
                 let pause = RETRY_FIRST.saturating_mul(1 << self.failed_attempts.min(8));
-                self.next_attempt = Instant::now() + pause.min(RETRY_MAX);
+                self.next_retry = Instant::now() + pause.min(RETRY_MAX);
+                if failure.is_rejection {
+                    self.rejected.add(&notification.issues);
+                    self.next_attempt = Instant::now() + RETRY_FIRST;
+                    if notification.issues.is_empty() {
+                        // A rejected repetition waits for the next one.
+                        self.last_sent = Some(Instant::now());
+                    }
+                } else {
+                    // It gets one summary when it is back.
+                    self.rejected = RejectedReports::default();
+                    self.next_attempt = self.next_retry;
+                }
                 self.failed_attempts = self.failed_attempts.saturating_add(1);
             }
         }

@@ -20,7 +20,7 @@ pub struct NotifyArgs {
 
 #[derive(Debug, Subcommand)]
 enum NotifyCommand {
-    /// Send a test notification and print the response
+    /// Send a test notification and print the result
     Test {
         /// Name of the receiver in the configuration
         name: String,

@@ -6,8 +6,8 @@ use anyhow::{Context as _, bail};
 use futures::future::BoxFuture;
 use quorate_app::base::BasePath;
 use quorate_audit_sinks::{JsonWebhook, TlsCredentials};
-use quorate_control::{Notification, NotificationReceiver, ReceiverSettings};
-use quorate_model::{Secret, Timestamp};
+use quorate_control::{Notification, NotificationReceiver, NotifiedIssue, ReceiverSettings};
+use quorate_model::{Secret, Timestamp, remote::DeliveryFailure};
 use serde_json::Value;
 use time::OffsetDateTime;
 use url::Url;
@@ -104,10 +104,10 @@ impl Receiver {
         self.client.diagnose().await
     }
 
-    /// Sends a test notification, and returns the response.
+    /// Sends a test notification, and returns the status of the response.
     ///
     /// # Errors
-    /// The response, or the reason why there is none.
+    /// The reason as text.
     pub async fn send_test(&self) -> Result<String, String> {
         let now = OffsetDateTime::now_utc().unix_timestamp();
         let now = Timestamp::from_unix_ms(now.saturating_mul(1_000));
@@ -116,7 +116,10 @@ impl Receiver {
             ReceiverKind::Slack => messages::test_slack(),
             ReceiverKind::Alertmanager => messages::test_alertmanager(self.settings.severity, now),
         };
-        self.client.post_and_quote(&document).await
+        match self.client.post(&document).await {
+            Ok(status) => Ok(format!("status {status}")),
+            Err(failure) => Err(failure.reason),
+        }
     }
 
     /// One for each request.
@@ -138,7 +141,17 @@ impl NotificationReceiver for Receiver {
         &self.settings
     }
 
-    fn send<'a>(&'a self, notification: &'a Notification) -> BoxFuture<'a, Result<(), String>> {
+    fn capacity_for(&self, issues: &[NotifiedIssue]) -> usize {
+        match self.kind {
+            ReceiverKind::Slack => messages::slack_capacity(issues, &self.links),
+            ReceiverKind::Webhook | ReceiverKind::Alertmanager => issues.len(),
+        }
+    }
+
+    fn send<'a>(
+        &'a self,
+        notification: &'a Notification,
+    ) -> BoxFuture<'a, Result<(), DeliveryFailure>> {
         Box::pin(async {
             for document in self.documents(notification) {
                 self.client.post(&document).await?;

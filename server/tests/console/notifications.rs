@@ -57,7 +57,7 @@ pub fn configured(text: &str) -> quorate::console::notifications::Receiver {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn test_command_prints_the_response_of_each_receiver() {
+async fn test_command_prints_the_result_of_each_receiver() {
     let received = Received::default();
     let url = receiver(&received).await;
     let folder = tempfile::tempdir().unwrap();
@@ -78,11 +78,11 @@ async fn test_command_prints_the_response_of_each_receiver() {
         let printed = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8(printed).unwrap())
     };
-    let ok = |name: &str| (Some(0), format!("ok    {name}: status 200: ok\n"));
+    let ok = |name: &str| (Some(0), format!("ok    {name}: status 200\n"));
     assert_eq!(notify("chat").await, ok("chat"));
     assert_eq!(notify("alerts").await, ok("alerts"));
     // A response may repeat the secret in the URL.
-    let refused = "FAIL  refuses: status 403: Cannot POST /refuses/***\n";
+    let refused = "FAIL  refuses: status 403: check the permissions of the credentials\n";
     assert_eq!(notify("refuses").await, (Some(1), refused.to_owned()));
     let (code, printed) = notify("pager").await;
     assert_eq!(code, Some(2));

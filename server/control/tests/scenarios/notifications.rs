@@ -11,7 +11,8 @@ use std::{
 use futures::future::BoxFuture;
 use quorate_control::{Notification, NotificationReceiver, ReceiverSettings};
 use quorate_model::{
-    AccessRole, Action, ActivityQuery, ClusterSelector, Grant, Issue, IssueCode, MemberId, Severity,
+    AccessRole, Action, ActivityQuery, ClusterSelector, Grant, Issue, IssueCode, MemberId,
+    Severity, remote::DeliveryFailure,
 };
 use quorate_test_base::wait;
 
@@ -95,10 +96,13 @@ impl NotificationReceiver for Receiver {
         &self.settings
     }
 
-    fn send<'a>(&'a self, notification: &'a Notification) -> BoxFuture<'a, Result<(), String>> {
+    fn send<'a>(
+        &'a self,
+        notification: &'a Notification,
+    ) -> BoxFuture<'a, Result<(), DeliveryFailure>> {
         Box::pin(async {
             if self.is_down.load(Ordering::SeqCst) {
-                return Err("status 503".to_owned());
+                return Err(DeliveryFailure::unavailable("status 503".to_owned()));
             }
             self.accepted.lock().unwrap().push(notification.clone());
             Ok(())

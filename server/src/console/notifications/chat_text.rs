@@ -18,6 +18,21 @@ pub fn line(text: &str) -> String {
     }
 }
 
+/// Like [`line`], in at most `max_bytes`. The text is cut first, so that no code mark stays open.
+pub fn line_within(text: &str, max_bytes: usize) -> String {
+    let mut shown = line(text);
+    let mut kept = text.chars().count().min(max_bytes);
+    while shown.len() > max_bytes {
+        if kept == 0 {
+            return String::new();
+        }
+        kept = kept * 9 / 10;
+        let start: String = text.chars().take(kept).collect();
+        shown = format!("{} \u{2026}", line(&start));
+    }
+    shown
+}
+
 /// A command that can be copied as it is. `None` if it could end its block.
 pub fn code_block(command: &str) -> Option<String> {
     (!command.contains('`')).then(|| format!("```\n{}\n```", escaped(command)))

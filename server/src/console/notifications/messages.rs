@@ -14,8 +14,17 @@ use serde_json::{Value, json};
 
 use super::chat_text;
 
-/// Issues that a chat message lists.
+/// Up to this many issues, a chat gets each with its next step. More are summarized in one message.
 const LISTED: usize = 20;
+/// The most text about issues in one chat message. The rest of Discord's 2,000 characters, the lowest limit,
+/// is for the lines that count other issues. A proxy can hide which chat it is. Bytes of UTF-8 are never fewer
+/// than characters or UTF-16 units, so this holds whichever of them a chat counts.
+const CHAT_BYTES: usize = 1_750;
+/// The shares of [`CHAT_BYTES`] that leave room for the other lines of an issue.
+const TITLE_BYTES: usize = 200;
+const TEXT_BYTES: usize = 900;
+const LINK_BYTES: usize = 400;
+const BETWEEN_ISSUES: &str = "\n\n";
 /// How long an alert lasts without being sent again: longer than a restart of Quorate.
 const ALERT_LIFE_MS: u64 = 10 * 60 * 1_000;
 /// An alert ends at once only if its end is in the past, also by the clock of Alertmanager.
@@ -86,26 +95,48 @@ pub fn test_webhook(receiver: &str, now: Timestamp) -> Value {
     json!({ "receiver": receiver, "sent_at": now, "test": true, "issues": [], "missed": 0 })
 }
 
+/// How many of these issues go into the next chat message.
+pub fn slack_capacity(issues: &[NotifiedIssue], links: &Links) -> usize {
+    if issues.len() > LISTED {
+        return issues.len();
+    }
+    fitting(issues.iter().map(|issue| slack_issue(issue, links))).len()
+}
+
+/// The first of `parts`, as many as one chat message has room for.
+fn fitting(parts: impl Iterator<Item = String>) -> Vec<String> {
+    let mut bytes = 0;
+    let fits = |part: &String| {
+        let end = bytes + part.len();
+        bytes = end + BETWEEN_ISSUES.len();
+        end <= CHAT_BYTES
+    };
+    parts.take(LISTED).take_while(fits).collect()
+}
+
 /// The format of incoming webhooks of Slack and compatible services.
 pub fn slack(notification: &Notification, links: &Links) -> Value {
     let issues = &notification.issues;
-    let listed = issues.iter().take(LISTED);
-    let mut parts: Vec<String> = listed.map(|issue| slack_issue(issue, links)).collect();
-    if issues.len() > LISTED {
-        parts.push(notifications::more(issues.len() - LISTED));
+    let mut parts = fitting(issues.iter().map(|issue| slack_issue(issue, links)));
+    if parts.len() < issues.len() {
+        parts = fitting(issues.iter().map(slack_summary));
+    }
+    if parts.len() < issues.len() {
+        parts.push(notifications::more(issues.len() - parts.len()));
     }
     if notification.missed > 0 {
         parts.push(notifications::missed(notification.missed));
     }
     // Slack would otherwise link and fetch the URLs in commands.
-    json!({ "text": parts.join("\n\n"), "parse": "none", "unfurl_links": false, "unfurl_media": false })
+    json!({ "text": parts.join(BETWEEN_ISSUES), "parse": "none", "unfurl_links": false, "unfurl_media": false })
 }
 
 pub fn test_slack() -> Value {
     json!({ "text": notifications::TEST })
 }
 
-fn slack_issue(notified: &NotifiedIssue, links: &Links) -> String {
+/// Without the next step and the link.
+fn slack_summary(notified: &NotifiedIssue) -> String {
     let issue = &notified.issue;
     let place = place(notified);
     if notified.ended_at.is_some() {
@@ -114,16 +145,35 @@ fn slack_issue(notified: &NotifiedIssue, links: &Links) -> String {
         } else {
             notifications::unmonitored(place, &issue.text)
         };
-        return chat_text::line(&ended);
+        return chat_text::line_within(&ended, TEXT_BYTES);
     }
-    let title = chat_text::line(&notifications::started(issue.severity, place));
-    let mut lines = vec![format!("*{title}*"), chat_text::line(&issue.text)];
-    if let Some(step) = issue.next_steps.first() {
-        lines.push(chat_text::line(&notifications::next_step(&step.text)));
-        lines.extend(step.command.as_deref().and_then(chat_text::code_block));
+    let title = notifications::started(issue.severity, place);
+    let title = chat_text::line_within(&title, TITLE_BYTES);
+    let text = chat_text::line_within(&issue.text, TEXT_BYTES);
+    format!("*{title}*\n{text}")
+}
+
+/// In at most [`CHAT_BYTES`]. A command or a link is whole or absent: a part of it would do something else.
+fn slack_issue(notified: &NotifiedIssue, links: &Links) -> String {
+    let summary = slack_summary(notified);
+    if notified.ended_at.is_some() {
+        return summary;
     }
     let (url, label) = links.page_of(notified);
-    lines.push(format!("<{url}|{}>", chat_text::escaped(&label)));
+    let link = format!("<{url}|{}>", chat_text::escaped(&label));
+    let link = (link.len() <= LINK_BYTES).then_some(link);
+    // Three line breaks join the four parts.
+    let used = summary.len() + link.as_ref().map_or(0, String::len) + 3;
+    let room = CHAT_BYTES.saturating_sub(used);
+    let mut lines = vec![summary];
+    if let Some(step) = notified.issue.next_steps.first() {
+        let text = chat_text::line_within(&notifications::next_step(&step.text), room);
+        let command = step.command.as_deref().and_then(chat_text::code_block);
+        let command = command.filter(|command| text.len() + command.len() <= room);
+        lines.push(text);
+        lines.extend(command);
+    }
+    lines.extend(link);
     lines.join("\n")
 }
 
@@ -315,6 +365,37 @@ mod tests {
         let text = slack(&notification, &links())["text"].to_string();
         assert_eq!(text.matches("*Critical").count(), LISTED);
         assert!(text.contains("3 more issues started or ended."), "{text}");
+    }
+
+    #[test]
+    fn chat_messages_fit_and_account_for_every_issue() {
+        for unit in ["word ", "& ", "a.", "\u{754c}", "\u{1f600} "] {
+            for (length, count) in [(1, 20), (40, 7), (40, 21), (150, 3), (3_000, 2), (20, 300)] {
+                let text = unit.repeat(length);
+                let mut notification = notification();
+                notification.missed = u32::MAX;
+                let mut notified = notification.issues[0].clone();
+                notified.cluster = Some(text.as_str().into());
+                notified.issue.next_steps = vec![NextStep::command(text.as_str(), text.clone())];
+                notified.issue.text = text;
+                let mut waiting = vec![notified; count];
+                while !waiting.is_empty() {
+                    let capacity = slack_capacity(&waiting, &links());
+                    assert!(capacity > 0);
+                    notification.issues = waiting.drain(..capacity).collect();
+                    let message = slack(&notification, &links());
+                    let message = message["text"].as_str().unwrap();
+                    assert!(message.len() <= 2_000, "{message}");
+                    assert!(message.matches('`').count().is_multiple_of(2), "{message}");
+                    let listed = message.matches("*Critical").count();
+                    if count <= LISTED {
+                        assert_eq!(message.matches("Next step").count(), capacity);
+                    } else {
+                        assert!(message.contains(&notifications::more(count - listed)));
+                    }
+                }
+            }
+        }
     }
 
     #[test]
