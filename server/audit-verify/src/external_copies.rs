@@ -14,6 +14,8 @@ use crate::{
 /// The start of a checkpoint within a syslog line, and of an entry within any line.
 const CHECKPOINT: &str = "{\"quorate_checkpoint\":";
 const ENTRY: &str = "{\"seq\":";
+/// The start of a part of an entry that is too long for one syslog message.
+const ENTRY_PART: &str = "{\"quorate_entry\":";
 
 /// Everything found in the copies.
 #[derive(Clone, Debug, Default)]
@@ -30,6 +32,12 @@ pub struct ExternalCopies {
 #[derive(Deserialize)]
 struct CheckpointLine {
     quorate_checkpoint: String,
+}
+
+#[derive(Deserialize)]
+struct EntryPartLine {
+    quorate_entry: u64,
+    leaf: String,
 }
 
 #[derive(Deserialize)]
@@ -74,6 +82,12 @@ impl ExternalCopies {
             match serde_json::from_str::<CopiedHead>(entry) {
                 Ok(head) => self.entry(head.seq, leaf(entry.as_bytes())),
                 Err(_) => self.cut += 1,
+            }
+        } else if let Some(json) = from(ENTRY_PART) {
+            let part = serde_json::from_str::<EntryPartLine>(json).ok();
+            match part.and_then(|part| Some((part.quorate_entry, Hash::parse(&part.leaf)?))) {
+                Some((seq, hash)) => self.entry(seq, hash),
+                None => self.cut += 1,
             }
         }
     }

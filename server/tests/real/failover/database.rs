@@ -109,7 +109,12 @@ async fn lost_database_is_notified_and_polling_continues() {
     let issues = receiver.issues();
     let mut known = BTreeSet::new();
     for issue in &issues {
-        let key = json!([issue["code"], issue["member"], issue["resolved"]]);
+        let key = json!([
+            issue["code"],
+            issue["member"],
+            issue["severity"],
+            issue["resolved"]
+        ]);
         assert!(known.insert(key.to_string()), "twice: {key}\n{issues:#?}");
     }
     assert_eq!(workload.count().await["transfer"], 0);
