@@ -1,6 +1,6 @@
 // All changes on the demo cluster, each checked against the nodes' own state and the audit log.
 
-import { expect, test } from "../console/fixtures.ts";
+import { BrowserErrors, expect, test } from "../console/fixtures.ts";
 import { Rest } from "../console/quorate.ts";
 import { ClusterPage, type Verb } from "../pages/cluster.ts";
 
@@ -70,6 +70,35 @@ test("runs all changes on the demo cluster", async ({ ownDemo, signedIn }) => {
     await expect(page.getByRole("main")).toContainText(done[1]!.reason);
     await expect(page.getByRole("main")).toContainText("State at that time");
   });
+});
+
+test("finds its change when the response is lost", async ({ ownDemo, signedIn }) => {
+  const demo = await ownDemo();
+  const rest = Rest.withRole(demo.address, "auditor", ["--data", demo.data]);
+  const page = await signedIn(demo);
+  const cluster = await new ClusterPage(page).open(demo.address, "demo");
+  const before = await demo.waitForLeader();
+  BrowserErrors.of(page)?.expect(/\/api\/ui\/submit\)/);
+  await page.route(
+    /\/api\/ui\/submit$/,
+    async (route) => {
+      await route.fetch();
+      await expect.poll(async () => (await demo.waitForLeader()).member).not.toBe(before.member);
+      await route.abort();
+    },
+    { times: 1 },
+  );
+
+  const dialog = await cluster.openDialog("Transfer leadership");
+  await dialog.getByLabel(/^Reason/).fill("Journey: a lost response");
+  const confirm = dialog.getByRole("button", { name: "Transfer leadership", exact: true });
+  await expect(confirm).not.toHaveAttribute("aria-disabled", "true", { timeout: 20_000 });
+  await confirm.click();
+  await expect(dialog).toContainText("It is unknown whether", { timeout: 20_000 });
+  expect(await dialog.innerText()).not.toContain("Nothing was changed");
+  await expect(dialog.getByText("Succeeded", { exact: true })).toBeVisible({ timeout: 45_000 });
+  const { items } = await rest.get("/audit?cluster=demo&limit=1000");
+  expect(items.filter((entry: any) => entry.kind === "intent" && entry.action === "transfer")).toHaveLength(1);
 });
 
 test("a refused change shows the reason and is disabled", async ({ ownDemo, signedIn }) => {

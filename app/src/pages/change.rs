@@ -224,6 +224,17 @@ mod tests {
     }
 
     #[test]
+    fn advice_is_shown_only_after_success() {
+        use ChangeState::{Cancelled, Denied, Expired, Failed, Succeeded, Unknown};
+        for state in [Succeeded, Failed, Unknown, Cancelled, Denied, Expired] {
+            let mut change = change(state);
+            change.notes = vec!["Delete its data.".to_owned()];
+            let is_shown = page(&change).contains("Delete its data.");
+            assert_eq!(is_shown, state == Succeeded, "{state:?}");
+        }
+    }
+
+    #[test]
     fn unknown_outcome_shows_next_step() {
         let html = page(&change(ChangeState::Unknown));
         assert!(html.contains(actions::WHAT_NOW));

@@ -132,6 +132,37 @@ async fn plan_starts_only_after_approval() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn removal_has_advice_only_once_it_has_succeeded() {
+    let console = Running::with(|settings| {
+        settings.approvals.rules = vec![Rule {
+            selector: ClusterSelector::all(),
+            actions: vec![Verb::Remove],
+            approvals: 1,
+            expires_after_ms: 3_600_000,
+            execute_within_ms: 3_600_000,
+        }];
+    });
+    let (console, ctl) = with_admin(console.await).await;
+    let approver = Ctl::new(&console, AccessRole::Approver).await;
+    let newest_change = async || ctl.json("changes").await["items"][0].clone();
+    let has_advice = |change: &Value| change["notes"].to_string().contains("delete its data");
+    let refused = ctl.expect(3, "remove sim n1 --dry-run").await;
+    assert!(!refused.contains("delete its data"), "{refused}");
+    for (decision, state) in [("deny", "denied"), ("approve --wait", "succeeded")] {
+        ctl.expect(8, "remove sim n4 --reason x --yes").await;
+        let waiting = newest_change().await;
+        assert!(!has_advice(&waiting), "{waiting:#}");
+        let id = waiting["id"].as_str().unwrap();
+        approver
+            .expect(0, &format!("{decision} {id} --reason x"))
+            .await;
+        let ended = newest_change().await;
+        assert_eq!(ended["state"], state);
+        assert_eq!(has_advice(&ended), state == "succeeded", "{ended:#}");
+    }
+}
+
 /// The members for which the command of `--exec` has run.
 fn executed(log: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(log).unwrap_or_default();

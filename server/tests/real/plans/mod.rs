@@ -47,7 +47,23 @@ async fn replace_and_restart(machines: impl Machines, restart: Restart) {
 }
 
 mod defaults {
+    use serde_json::json;
+
     use super::{Etcd, Site, Version};
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn etcd_member_that_was_not_restarted_can_only_be_skipped() {
+        let site = Site::start(Etcd::new(Version::V3_6).await).await;
+        let mut plan = site.submit(json!({ "goal": "restart" })).await;
+        while plan["state"] == "running" {
+            plan = site.next(&plan).await;
+        }
+        let (status, response) = site.confirm(&plan).await;
+        assert_eq!(status, 409, "{response:#}");
+        let path = format!("/plans/{}/skip", plan["id"].as_str().unwrap());
+        let plan = site.post(&path, &json!({ "step": 2 }), 200).await;
+        assert_eq!(plan["steps"][1]["skipped"], true, "{plan:#}");
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn dead_etcd_member_is_replaced_with_one_command() {

@@ -1,0 +1,203 @@
+//! What a person has confirmed, and what the cluster shows: previews, approvals and manual steps.
+
+use quorate_control::{ControlError, Decision};
+use quorate_model::{
+    ChangeState, Expect, Goal, MaintenanceEnd, MaintenanceRequest, MemberState, Plan, PlanRequest,
+    PlanState, Task,
+};
+use quorate_simulated::SimulatedCluster;
+
+use crate::{
+    approvals::{self, approver, because, rule},
+    fixture::{CLUSTER, Fixture, remove},
+    maintenance::{end, grant, kill, request},
+    plans::{self, NEW_NODE, replace, submit, wait_for_state},
+};
+
+async fn revive(fixture: &Fixture, member: &str) {
+    fixture.cluster.revive(member);
+    fixture
+        .wait_for_view(|view| view.member(&member.into()).unwrap().state == MemberState::InStep)
+        .await;
+}
+
+/// The return of a voter makes no removal worse here, so it adds no warning.
+fn four_voters() -> SimulatedCluster {
+    SimulatedCluster::healthy(4, 1)
+}
+
+fn replace_with_learner(member: &str, learner: &str) -> Goal {
+    Goal::Replace {
+        member: member.to_owned(),
+        with: vec![learner.to_owned()],
+    }
+}
+
+#[track_caller]
+fn assert_moved<T: std::fmt::Debug>(result: Result<T, ControlError>) {
+    assert!(
+        matches!(result, Err(ControlError::Moved { .. })),
+        "{result:?}"
+    );
+}
+
+async fn assert_contradicted(fixture: &Fixture, plan: &Plan, task: fn(&Task) -> bool, words: &str) {
+    let waiting = plans::current(fixture, plan).await;
+    let (at, step) = waiting.current().unwrap();
+    assert!(task(&step.task), "{step:?}");
+    let decision = Decision::default();
+    let plans = &fixture.control.plans;
+    let refused = plans.confirm(&fixture.ada, &plan.id, None, &decision).await;
+    let is_explained =
+        matches!(&refused, Err(ControlError::WrongState { what, .. }) if what.contains(words));
+    assert!(is_explained, "{refused:?}");
+    assert_eq!(plans::current(fixture, plan).await.current().unwrap().0, at);
+}
+
+#[tokio::test]
+async fn removal_of_a_dead_voter_is_reviewed_again_when_it_returns() {
+    let fixture = Fixture::of(four_voters()).await;
+    kill(&fixture, "n3").await;
+    let decided = fixture.decided(&fixture.ada, &remove("n3")).await;
+    revive(&fixture, "n3").await;
+    assert_moved(fixture.submit(&remove("n3"), &decided).await);
+    assert!(fixture.cluster.sent().is_empty());
+}
+
+#[tokio::test]
+async fn approval_does_not_cover_a_voter_that_has_returned() {
+    let fixture = approvals::start(tempfile::tempdir().unwrap(), four_voters(), rule(1)).await;
+    kill(&fixture, "n3").await;
+    let change = fixture.ask(&fixture.ada, &remove("n3")).await.unwrap();
+    assert_eq!(change.state, ChangeState::AwaitingApproval);
+    revive(&fixture, "n3").await;
+    let changes = &fixture.control.changes;
+    assert_moved(
+        changes
+            .approve(&approver("bob"), &change.id.0, &because("it is dead"))
+            .await,
+    );
+    assert!(fixture.cluster.sent().is_empty());
+}
+
+#[tokio::test]
+async fn plan_for_a_dead_member_is_reviewed_again_when_it_returns() {
+    let fixture = plans::fixture(3, 1).await;
+    kill(&fixture, "n4").await;
+    let goal = replace("n4");
+    let plans = &fixture.control.plans;
+    let preview = plans.preview(&fixture.ada, CLUSTER, None, &goal).await;
+    let request = PlanRequest {
+        digest: Some(preview.unwrap().digest),
+        goal,
+        group: None,
+        revision: None,
+        reason: "it is dead".to_owned(),
+        ticket: None,
+    };
+    revive(&fixture, "n4").await;
+    assert_moved(plans.submit(&fixture.ada, CLUSTER, &request).await);
+}
+
+#[tokio::test]
+async fn approval_of_a_plan_does_not_cover_a_voter_that_has_returned() {
+    let fixture = plans::with_account(approvals::fixture(rule(1)).await).await;
+    kill(&fixture, "n3").await;
+    let plan = submit(&fixture, &replace_with_learner("n3", "n4")).await;
+    assert_eq!(plan.state, PlanState::AwaitingApproval);
+    revive(&fixture, "n3").await;
+    let plans = &fixture.control.plans;
+    assert_moved(
+        plans
+            .approve(&approver("bob"), &plan.id, &because("it is dead"))
+            .await,
+    );
+    assert!(fixture.cluster.sent().is_empty());
+}
+
+#[tokio::test]
+async fn restart_is_not_confirmed_by_the_old_process_or_by_none() {
+    let fixture = plans::fixture(3, 0).await;
+    let plan = submit(&fixture, &Goal::restart(None)).await;
+    wait_for_state(&fixture, &plan, PlanState::Waiting).await;
+    let is_restart = |task: &Task| *task == Task::Restart;
+    assert_contradicted(&fixture, &plan, is_restart, "n2 has not restarted").await;
+    kill(&fixture, "n2").await;
+    assert_contradicted(&fixture, &plan, is_restart, "n2 does not respond").await;
+}
+
+#[tokio::test]
+async fn forced_end_with_a_confirmation_is_no_restart() {
+    let fixture = plans::fixture(3, 0).await;
+    let plan = submit(&fixture, &Goal::restart(None)).await;
+    wait_for_state(&fixture, &plan, PlanState::Waiting).await;
+    let how = MaintenanceEnd {
+        force: true,
+        ..MaintenanceEnd::CONFIRM
+    };
+    end(
+        &fixture,
+        &fixture.control.maintenance.open(&fixture.ada)[0],
+        how,
+    )
+    .await;
+    let stopped = wait_for_state(&fixture, &plan, PlanState::Stopped).await;
+    assert_eq!(stopped.current().unwrap().1.task, Task::Restart);
+}
+
+#[tokio::test]
+async fn start_is_not_confirmed_while_the_port_is_closed() {
+    let fixture = plans::fixture(3, 0).await;
+    fixture.cluster.spare(NEW_NODE);
+    fixture.cluster.kill(NEW_NODE);
+    let plan = submit(&fixture, &replace("n3")).await;
+    wait_for_state(&fixture, &plan, PlanState::Waiting).await;
+    let is_start = |task: &Task| matches!(task, Task::StartNode { .. });
+    assert_contradicted(&fixture, &plan, is_start, "accepts no connections").await;
+}
+
+#[tokio::test]
+async fn stop_is_not_confirmed_while_the_removed_member_responds() {
+    let fixture = plans::fixture(3, 1).await;
+    let plan = submit(&fixture, &replace_with_learner("n3", "n4")).await;
+    wait_for_state(&fixture, &plan, PlanState::Waiting).await;
+    let is_stop = |task: &Task| *task == Task::StopNode;
+    assert_contradicted(&fixture, &plan, is_stop, "n3 still runs").await;
+}
+
+#[tokio::test]
+async fn maintenance_is_not_confirmed_while_its_member_is_down() {
+    let fixture = Fixture::small().await;
+    let request = MaintenanceRequest {
+        expect: Expect::Reboot,
+        ..request("n2")
+    };
+    let id = grant(&fixture, &request).await.id;
+    kill(&fixture, "n2").await;
+    let maintenance = &fixture.control.maintenance;
+    let refused = maintenance
+        .end(&fixture.ada, &id, MaintenanceEnd::CONFIRM)
+        .await;
+    assert!(
+        matches!(refused, Err(ControlError::WrongState { .. })),
+        "{refused:?}"
+    );
+    revive(&fixture, "n2").await;
+    let ended = maintenance
+        .end(&fixture.ada, &id, MaintenanceEnd::CONFIRM)
+        .await;
+    assert!(ended.unwrap().unproven().is_none());
+}
+
+#[tokio::test]
+async fn cancelled_plan_has_no_advice_for_a_removal_that_did_not_happen() {
+    let fixture = plans::fixture(3, 0).await;
+    let plan = submit(&fixture, &replace("n3")).await;
+    assert!(plan.notes.concat().contains("starts n3 again"), "{plan:#?}");
+    wait_for_state(&fixture, &plan, PlanState::Waiting).await;
+    let plans = &fixture.control.plans;
+    let cancelled = plans
+        .cancel(&fixture.ada, &plan.id, &because("not today"))
+        .await;
+    assert_eq!(cancelled.unwrap().notes, [""; 0]);
+}
