@@ -90,6 +90,7 @@ pub fn check(level: Level, text: &str) -> Check {
         level,
         axis: Axis::Availability,
         text: text.to_owned(),
+        subject: None,
     }
 }
 
@@ -185,6 +186,7 @@ pub fn change(state: ChangeState) -> Change {
             timeout_ms: 60_000,
         },
         notes: Vec::new(),
+        notes_if_unfinished: Vec::new(),
         intent_seq: Some(41),
         outcome_seq: state.is_final().then_some(42),
         snapshot: None,
@@ -212,6 +214,7 @@ pub fn restart(state: PlanState, done: usize, steps: usize) -> Plan {
         command: Some(format!("systemctl restart n{position}")),
         machine_task: None,
         claimed: false,
+        is_skipped: false,
         needs_confirmation: false,
         needs_failure: false,
         timeout_ms: 60_000,

@@ -251,7 +251,7 @@ fn accident_40_cluster_change_invalidates_preview() {
     let basis = |cluster: TestCluster| {
         let view = cluster.view();
         let checks = preflight::check(&view, &action);
-        PreviewBasis::of(&view, &checks)
+        PreviewBasis::of(&view, &action, &checks)
     };
     let healthy = || TestCluster::voters(4).learner("n5").learner("n6");
     let basis_before = basis(healthy());

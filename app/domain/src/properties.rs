@@ -356,7 +356,7 @@ proptest! {
             let checks = preflight::check(&view, &action);
             prop_assert!(checks.is_sorted_by(|one, next| one.level >= next.level));
             prop_assert!(!checks.is_empty());
-            let basis = PreviewBasis::of(&view, &checks);
+            let basis = PreviewBasis::of(&view, &action, &checks);
             prop_assert_eq!(PreviewBasis::parse(&basis.fingerprint()), Some(basis));
         }
     }

@@ -108,8 +108,11 @@ pub struct Change {
     /// The observed state at the end.
     pub seen: Option<Picture>,
     pub prepared: PreparedChange,
-    /// Remaining manual steps (stop the removed process…).
+    /// The manual steps after a success (stop the removed process…). Show only [`Change::advice`].
     pub notes: Vec<String>,
+    /// The same if it was sent and has not succeeded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notes_if_unfinished: Vec<String>,
     /// Sequence numbers of its audit entries: the intent and the outcome.
     pub intent_seq: Option<u64>,
     pub outcome_seq: Option<u64>,
@@ -121,6 +124,22 @@ pub struct Change {
     /// The approvals, if it needs any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub approvals: Option<Approvals>,
+}
+
+impl Change {
+    /// What remains to be done manually, given its outcome.
+    #[must_use]
+    pub fn advice(&self) -> &[String] {
+        match self.state {
+            ChangeState::Succeeded => &self.notes,
+            ChangeState::Failed | ChangeState::Unknown | ChangeState::Cancelled
+                if self.intent_seq.is_some() && !self.is_unsent =>
+            {
+                &self.notes_if_unfinished
+            }
+            _ => &[],
+        }
+    }
 }
 
 /// The plan or the maintenance that a change belongs to. It has the approvals and the step-up.

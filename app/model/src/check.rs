@@ -150,6 +150,9 @@ pub struct Check {
     pub level: Level,
     pub axis: Axis,
     pub text: String,
+    /// Tells apart the checks with one code, for example by the ID of a member or a maintenance.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
 }
 
 impl Check {
@@ -160,7 +163,23 @@ impl Check {
             level,
             axis: code.axis(),
             text,
+            subject: None,
         }
+    }
+
+    #[must_use]
+    pub fn about(self, subject: &str) -> Self {
+        Self {
+            subject: Some(subject.to_owned()),
+            ..self
+        }
+    }
+
+    /// Whether a reader of `earlier` knows this check, whatever the figures in their sentences. A check
+    /// without a subject stands for all with its code.
+    #[must_use]
+    pub fn repeats(&self, earlier: &Self) -> bool {
+        self.code == earlier.code && (earlier.subject.is_none() || self.subject == earlier.subject)
     }
 
     /// It refuses nothing, but people should read it before they go on.

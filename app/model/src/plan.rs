@@ -156,6 +156,9 @@ pub struct PlanStep {
     /// A client runs the command of this step, so no other may. It ends the maintenance of the step when the
     /// command has returned. Resuming the plan frees it.
     pub claimed: bool,
+    /// A person has decided to go on without it. Its state is `Done`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_skipped: bool,
     /// It runs only while the leader reports that it has lost the member.
     #[serde(default)]
     pub needs_failure: bool,
@@ -312,6 +315,31 @@ impl Plan {
         })
     }
 
+    /// Whether a step that replaces data is due or done.
+    #[must_use]
+    pub fn may_have_replaced_data(&self) -> bool {
+        let reached = self.current().map_or(self.steps.len(), |(at, _)| at + 1);
+        let is_switching = self.steps.iter().take(reached).any(|step| {
+            matches!(
+                step.task,
+                Task::Recover {
+                    step: RecoveryStep::Restore | RecoveryStep::SwitchBack,
+                    ..
+                }
+            )
+        });
+        self.has_started() && (is_switching || self.has_begun_to_rewrite())
+    }
+
+    /// Whether a person has skipped the step before the current one.
+    #[must_use]
+    pub fn follows_skipped_step(&self) -> bool {
+        let previous = self.current().and_then(|(at, _)| at.checked_sub(1));
+        previous
+            .and_then(|at| self.steps.get(at))
+            .is_some_and(|step| step.is_skipped)
+    }
+
     /// On whose behalf its steps run.
     #[must_use]
     pub fn actor(&self) -> Option<&Actor> {
@@ -377,6 +405,37 @@ impl PlanStep {
         brings_in && self.group == addition.group && self.member == addition.member
     }
 
+    /// Whether the plan is safe without it. No change of members and no wait can be skipped, because later
+    /// steps rely on them; nor can a step that keeps old data from forming a second cluster.
+    #[must_use]
+    pub const fn can_be_skipped(&self) -> bool {
+        match &self.task {
+            Task::Check | Task::StopNode | Task::Restart => true,
+            // Otherwise the step also empties the node.
+            Task::StartNode { .. } => !self.needs_confirmation,
+            Task::Recover { step, .. } => matches!(step, RecoveryStep::Reach),
+            Task::Snapshot
+            | Task::AddLearner { .. }
+            | Task::StartMember { .. }
+            | Task::Join { .. }
+            | Task::AwaitSync { .. }
+            | Task::Promote
+            | Task::Demote
+            | Task::LeadIn { .. }
+            | Task::MoveLeadership
+            | Task::Remove
+            | Task::Defragment
+            | Task::Reserve
+            | Task::AwaitReturn => false,
+        }
+    }
+
+    /// Whether it has ended without its work.
+    #[must_use]
+    pub fn is_omitted(&self) -> bool {
+        self.is_skipped || self.task.is_unsaved(self.state, &self.detail)
+    }
+
     /// A pending step without texts and without a member.
     pub const fn new(task: Task, timeout_ms: u64) -> Self {
         Self {
@@ -393,6 +452,7 @@ impl PlanStep {
             machine_task: None,
             needs_confirmation: false,
             claimed: false,
+            is_skipped: false,
             needs_failure: false,
             timeout_ms,
             started_at: None,
@@ -435,7 +495,7 @@ impl RecoveryStep {
 impl Task {
     /// A recovery goes on if a member cannot save its data first. Only a saved snapshot clears the step's detail.
     #[must_use]
-    pub fn is_skipped(&self, state: PlanStepState, detail: &str) -> bool {
+    pub fn is_unsaved(&self, state: PlanStepState, detail: &str) -> bool {
         let saves = matches!(self, Self::Recover { step, .. } if *step == RecoveryStep::Save);
         saves && state == PlanStepState::Done && !detail.is_empty()
     }

@@ -40,8 +40,7 @@ pub struct SubmitRequest {
     pub fingerprint: String,
     pub reason: String,
     pub ticket: Option<String>,
-    /// One key per dialog: a double click, or a retry after a lost response, never creates two
-    /// changes.
+    /// A repetition after a lost response has the same key, and returns the first change.
     pub key: String,
 }
 

@@ -39,6 +39,21 @@ impl RequestFailure {
         self.0.code == CONSOLE_UNREACHABLE
     }
 
+    /// Whether it is still unknown if a submission was recorded. After an earlier attempt without a result
+    /// (`was_lost`), only the refusals that follow the search for that attempt settle it.
+    #[must_use]
+    pub fn leaves_open(&self, was_lost: bool) -> bool {
+        let is_decided = matches!(
+            self.0.code.as_str(),
+            "cluster-moved"
+                | "refused"
+                | "address-not-allowed"
+                | "step-up-needed"
+                | "audit-unavailable"
+        );
+        !is_decided && (was_lost || self.0.status >= 500)
+    }
+
     /// Opens the page that verifies the user's identity and then repeats the request. Returns false
     /// if the failure does not ask for that.
     #[must_use]
@@ -127,6 +142,7 @@ mod tests {
             level: Level::Warn,
             axis: Axis::Availability,
             text: "Even.".to_owned(),
+            subject: None,
         }];
         let failure = RequestFailure(problem);
         assert_eq!(RequestFailure::de(failure.ser()), failure);

@@ -45,16 +45,21 @@ pub async fn preview(
     }
 }
 
-/// Returns the ID once the plan is recorded; it continues in the background.
+/// Returns the ID once the plan is recorded; it continues in the background. The same request with the same `key`
+/// returns the first plan.
 ///
 /// # Errors
 /// 403 without permission or step-up, 409 `cluster-moved`, 422 `refused` with the checks.
 #[server(name = SubmitPlan, prefix = "/api/ui", endpoint = "plan-submit", input = Json)]
-pub async fn submit(cluster: String, request: PlanRequest) -> Result<String, RequestFailure> {
+pub async fn submit(
+    cluster: String,
+    request: PlanRequest,
+    key: Option<String>,
+) -> Result<String, RequestFailure> {
     let Caller { control, operator } = Caller::from_context()?;
     Ok(control
         .plans
-        .submit(&operator, &cluster, &request)
+        .submit_with_key(&operator, &cluster, &request, key.as_deref())
         .await?
         .id)
 }

@@ -26,6 +26,7 @@ mod plan;
 mod preview_panel;
 pub mod progress;
 mod request;
+mod submission;
 #[cfg(all(test, feature = "ssr"))]
 mod tests;
 
@@ -176,11 +177,7 @@ fn Body(state: DialogState, to_heading: Callback<()>) -> impl IntoView {
                 .with(|preview| preview_panel::preview_view(state, preview))
         })
     };
-    let rejection = move || {
-        state
-            .rejection
-            .with(|rejection| rejection.as_ref().map(preview_panel::rejection))
-    };
+    let rejection = state.submission.notice(words::NOT_DONE, true);
     let recorded = memo(move || state.change.with(Option::is_some));
     let progress = move || {
         recorded.get().then(|| {

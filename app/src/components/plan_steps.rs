@@ -75,7 +75,7 @@ fn item(
     task: Option<AnyView>,
 ) -> AnyView {
     let (state, mark) = match step.state {
-        state if step.task.is_skipped(state, &step.detail) => ("skipped", "!".to_owned()),
+        _ if step.is_omitted() => ("skipped", "!".to_owned()),
         PlanStepState::Pending => ("pending", number.to_string()),
         PlanStepState::Current => ("current", number.to_string()),
         PlanStepState::Done => ("done", "✓".to_owned()),

@@ -68,7 +68,7 @@ pub fn change_details(change: &Change, problem: Option<&str>) -> AnyView {
         let (title, remains) = if needs_check(change) {
             (words::NEXT_STEPS, remaining_steps(change))
         } else {
-            (actions::NOTES, notes("", &change.notes))
+            (actions::NOTES, notes("", change.advice()))
         };
         text_panel("remains", title, remains)
     });
@@ -92,7 +92,7 @@ pub fn change_details(change: &Change, problem: Option<&str>) -> AnyView {
 }
 
 fn has_follow_up(change: &Change) -> bool {
-    change.state.is_final() && (needs_check(change) || !change.notes.is_empty())
+    needs_check(change) || !change.advice().is_empty()
 }
 
 /// Whether somebody has to check the cluster.

@@ -307,26 +307,39 @@ fn controls(shown: &ShownPlan) -> Option<AnyView> {
     Some(form(shown, "head-actions", buttons.into_any()))
 }
 
-/// For a current step that needs a file, or that a person can confirm.
+/// For a current step that needs a file, or that a person can confirm or skip.
 fn current_step_form(shown: &ShownPlan) -> Option<AnyView> {
     let (_, step) = shown.current().filter(|_| shown.can_control)?;
-    let (class, hint) = match step.task {
+    let confirmation = match step.task {
         Task::Recover {
             step: RecoveryStep::Upload,
             ..
         } => return Some(upload(&shown.plan.id)),
-        _ if step.needs_confirmation => ("button button-primary", words::CONFIRM_NEEDED),
-        Task::Restart | Task::StopNode => ("button", words::CONFIRM_OPTIONAL),
+        _ if step.needs_confirmation => Some(("button button-primary", words::CONFIRM_NEEDED)),
+        Task::Restart | Task::StopNode => Some(("button", words::CONFIRM_OPTIONAL)),
         Task::Recover { step, .. } if step.can_be_confirmed() => {
-            ("button", words::CONFIRM_OPTIONAL)
+            Some(("button", words::CONFIRM_OPTIONAL))
         }
-        _ => return None,
+        _ => None,
     };
-    let fields = view! {
-        <button class=class type="submit" name="decision" value="confirm">{words::CONFIRM}</button>
-        <span class="hint">{hint}</span>
-    };
-    Some(form(shown, "plan-confirm", fields.into_any()))
+    let confirm = confirmation.map(|(class, hint)| {
+        view! {
+            <button class=class type="submit" name="decision" value="confirm">{words::CONFIRM}</button>
+            <span class="hint">{hint}</span>
+        }
+        .into_any()
+    });
+    let skip = step
+        .can_be_skipped()
+        .then(|| ask_first(words::SKIP, words::SKIP_EFFECT, button("skip", words::SKIP)));
+    if confirm.is_none() && skip.is_none() {
+        return None;
+    }
+    Some(form(
+        shown,
+        "plan-confirm",
+        view! { {confirm} {skip} }.into_any(),
+    ))
 }
 
 fn upload(plan: &str) -> AnyView {

@@ -132,7 +132,7 @@ pub const WHY_TICKET_LONG: &str = "The ticket has more than 100 characters.";
 pub const WHY_NAME: &str = "Type the name of the member.";
 pub const WHY_ADDRESS: &str = "Enter an address.";
 pub const WHY_NOT_PREVIEWED: &str = "Preview the change first.";
-pub const WHY_SENDING: &str = "Sending…";
+pub const WHY_SENDING: &str = "Waiting for the response…";
 
 pub const REQUEST_APPROVAL: &str = "Request approval";
 /// "Needs 1 approval"
@@ -147,7 +147,9 @@ pub fn needs_approvals(count: u32) -> String {
 pub const MOVED_TITLE: &str = "The cluster has changed since this preview.";
 pub const REVIEW_AGAIN: &str = "Review again";
 pub const NOT_DONE: &str = "Nothing was changed.";
-pub const MAYBE_DONE: &str = "It is unknown whether Quorate recorded this change.";
+pub const MAYBE_DONE: &str = "It is unknown whether Quorate recorded this request.";
+pub const ASK_AGAIN: &str = "Ask again";
+pub const ASK_AGAIN_HINT: &str = "Asking again is safe: Quorate shows the first request if it has it, and otherwise checks and starts it. This page does so a few times by itself.";
 pub const CHECK_CHANGES_LIST: &str = "Check the list of changes";
 pub const TRY_AGAIN: &str = "Try again";
 pub const RUNS_ON: &str =

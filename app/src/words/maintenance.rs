@@ -72,6 +72,8 @@ pub fn basis(members: usize, clusters: usize, age_ms: u64) -> String {
 pub const END: &str = "End maintenance";
 pub const CANCEL: &str = "Cancel request";
 pub const CONFIRM: &str = "Confirm that no restart or reboot is pending";
+pub const NOT_ENDED: &str = "The maintenance was not ended";
+pub const NOT_STARTED: &str = "The maintenance was not started.";
 pub const END_BY_FORCE: &str = "Force end";
 pub const FORCE_EFFECT: &str = "Quorate no longer waits for these members, so the next maintenance may start before they have restarted.";
 pub const UNTIL: &str = "Until (UTC)";

@@ -103,6 +103,9 @@ pub const CANCEL_EFFECT: &str =
 pub const CONFIRM: &str = "Confirm that it is done";
 pub const CONFIRM_NEEDED: &str = "Quorate cannot observe the end of this step.";
 pub const CONFIRM_OPTIONAL: &str = "Confirm it only if the plan does not continue by itself.";
+pub const SKIP: &str = "Skip this step";
+pub const SKIP_EFFECT: &str = "The plan goes on without it, and its result and the audit log say so. Make sure that no command or reboot is pending.";
+pub const NOT_SKIPPED: &str = "The step was not skipped";
 pub const PRINT: &str = "Print";
 pub const RUN_WITH_KUBECTL: &str = "Run with your kubectl:";
 pub const RUN_HERE: &str = "Run on the machine where Quorate is installed:";
@@ -182,7 +185,7 @@ pub fn step_state(step: &PlanStep) -> String {
     let is_manual_recovery =
         step.kind == PlanStepKind::Manual && matches!(step.task, Task::Recover { .. });
     match (step.state, step.started_at.zip(step.ended_at)) {
-        (state, _) if step.task.is_skipped(state, &step.detail) => "skipped".to_owned(),
+        _ if step.is_omitted() => "skipped".to_owned(),
         (PlanStepState::Done, Some((_, ended))) if is_manual_recovery => {
             let how = if step.needs_confirmation {
                 "confirmed"

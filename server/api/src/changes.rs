@@ -195,7 +195,7 @@ pub struct ChangeResponse {
     pub after: Picture,
     /// The observed state at the end.
     pub seen: Option<Picture>,
-    /// What remains to be done manually.
+    /// What remains to be done manually, given its outcome. Empty until it has ended.
     pub notes: Vec<String>,
     /// The sequence number of its intent in the audit log.
     pub intent_seq: Option<u64>,
@@ -213,6 +213,7 @@ pub struct ChangeResponse {
 
 impl From<Change> for ChangeResponse {
     fn from(change: Change) -> Self {
+        let notes = change.advice().to_vec();
         Self {
             id: change.id,
             cluster: change.cluster,
@@ -233,7 +234,7 @@ impl From<Change> for ChangeResponse {
             before: change.before,
             after: change.after,
             seen: change.seen,
-            notes: change.notes,
+            notes,
             intent_seq: change.intent_seq,
             outcome_seq: change.outcome_seq,
             snapshot: change.snapshot,

@@ -358,8 +358,17 @@ endpoints! {
         errors: [403, 404, 409, 422, 503],
     }
 
-    /// Start a proposed plan, or confirm that the current manual step is done.
+    /// Start a proposed plan, or confirm that the current manual step is done. A confirmation is refused if the
+    /// cluster contradicts it.
     ConfirmPlan { id: String }: POST "/plans/{id}/confirm" {
+        body: ConfirmPlanRequest,
+        response: OK PlanResponse,
+        errors: [403, 404, 409, 422, 503],
+    }
+
+    /// Go on without the current manual step. The plan and the audit log record that. Skip a restart only if none
+    /// is pending. Steps that later ones rely on cannot be skipped.
+    SkipPlanStep { id: String }: POST "/plans/{id}/skip" {
         body: ConfirmPlanRequest,
         response: OK PlanResponse,
         errors: [403, 404, 409, 422, 503],

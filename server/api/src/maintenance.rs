@@ -119,7 +119,7 @@ impl TryFrom<StartMaintenanceRequest> for MaintenanceRequest {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct EndMaintenanceRequest {
-    /// No restart is pending. This takes the place of a proof.
+    /// No restart is pending. This takes the place of a proof, and is refused while a member is down.
     #[serde(default)]
     pub confirm: bool,
     /// End it at once, even if the members are not back. For administrators.

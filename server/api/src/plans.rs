@@ -285,7 +285,8 @@ pub struct PlanResponse {
     /// The warnings of all steps. The dry run of a recovery can contain a refusal: it is then a runbook,
     /// and cannot be started now.
     pub checks: Vec<Check>,
-    /// What to do if something goes wrong, and what remains to be done afterwards.
+    /// What to do if something goes wrong, and what remains to be done afterwards. A plan that ends early keeps
+    /// only those about what it has done.
     pub notes: Vec<String>,
     pub before: Picture,
     pub after: Picture,
@@ -402,6 +403,9 @@ pub struct PlanStepResponse {
     pub needs_confirmation: bool,
     /// A client runs the command of this step, so no other may. Resuming the plan frees it.
     pub claimed: bool,
+    /// Present if a person has skipped the step. Its state is then `done`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped: Option<bool>,
     /// The plan stops if the step takes longer.
     pub timeout_ms: u64,
     pub started_at: Option<Timestamp>,
@@ -442,6 +446,7 @@ impl From<PlanStep> for PlanStepResponse {
             machine_task: step.machine_task,
             needs_confirmation: step.needs_confirmation,
             claimed: step.claimed,
+            skipped: step.is_skipped.then_some(true),
             timeout_ms: step.timeout_ms,
             started_at: step.started_at,
             ended_at: step.ended_at,

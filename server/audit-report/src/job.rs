@@ -316,6 +316,7 @@ impl Job {
             Some(AuditAction::PlanPaused) => JobState::Paused,
             Some(AuditAction::PlanResumed) => JobState::Unfinished,
             Some(AuditAction::WorkUnreadable) => JobState::Unknown,
+            Some(AuditAction::PlanStepSkipped) => return self.remark(entry),
             _ if has_succeeded => return,
             _ => return self.remark(entry),
         };

@@ -130,6 +130,7 @@ const fn labels(action: AuditAction) -> Option<(&'static str, &'static str)> {
         AuditAction::PlanTaskReported => ("Result of a task reported", "报告计划步骤结果"),
         AuditAction::PlanStepDone => ("Step of a plan done", "计划步骤已完成"),
         AuditAction::PlanStepReopened => ("Step of a plan due again", "计划步骤重新待办"),
+        AuditAction::PlanStepSkipped => ("Step of a plan skipped", "跳过计划步骤"),
         AuditAction::PlanConfirmed => ("Step of a plan confirmed", "确认计划步骤"),
         AuditAction::PlanPaused => ("Plan paused", "暂停计划"),
         AuditAction::PlanResumed => ("Plan resumed", "继续计划"),

@@ -235,6 +235,7 @@ fn of_api(action: AuditAction) -> (u32, &'static str) {
         | AuditAction::PlanTaskReported
         | AuditAction::PlanStepDone
         | AuditAction::PlanStepReopened
+        | AuditAction::PlanStepSkipped
         | AuditAction::PlanConfirmed
         | AuditAction::PlanPaused
         | AuditAction::PlanResumed

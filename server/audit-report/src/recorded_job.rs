@@ -2,7 +2,7 @@
 
 use quorate_model::{
     ClusterName, Goal, MaintainedMember, Maintenance, Plan, RebootProof, RecoveryMethod,
-    RecoveryStep, RestartProof, Task, audit::Entry,
+    RestartProof, audit::Entry,
 };
 use serde::{Deserialize, Serialize};
 
@@ -115,16 +115,6 @@ impl RecordedRecovery {
             .sources
             .iter()
             .find(|source| source.id == recovery.source);
-        let reached = plan.current().map_or(plan.steps.len(), |(at, _)| at + 1);
-        let is_switching = plan.steps.iter().take(reached).any(|step| {
-            matches!(
-                step.task,
-                Task::Recover {
-                    step: RecoveryStep::Restore | RecoveryStep::SwitchBack,
-                    ..
-                }
-            )
-        });
         Some(Self {
             method: recovery.method,
             source: source
@@ -137,8 +127,7 @@ impl RecordedRecovery {
                 Goal::Recover { undo, .. } => undo.clone(),
                 _ => None,
             },
-            may_have_replaced_data: plan.has_started()
-                && (is_switching || plan.has_begun_to_rewrite()),
+            may_have_replaced_data: plan.may_have_replaced_data(),
         })
     }
 

@@ -308,6 +308,7 @@ const fn table_of(action: AuditAction) -> Option<ReportTable> {
         | AuditAction::PlanTaskReported
         | AuditAction::PlanStepDone
         | AuditAction::PlanStepReopened
+        | AuditAction::PlanStepSkipped
         | AuditAction::PlanConfirmed
         | AuditAction::PlanPaused
         | AuditAction::PlanResumed

@@ -21,16 +21,16 @@ use crate::{
 
 quorate_database::documents! {
     owner = Database;
-    approval_request: ApprovalRequest = 1;
+    approval_request: ApprovalRequest = 2;
     backup_progress: ScheduleProgress = 1;
-    change: Change = 1;
+    change: Change = 2;
     event: Event = 1;
     grants: Vec<Grant> = 1;
     installations: Vec<Installation> = 1;
     maintenance: Maintenance = 1;
     member_addresses: SavedAddresses = 1;
     membership: Membership = 1;
-    plan: Plan = 1;
+    plan: Plan = 2;
     policy_state: SavedPolicy = 1;
     poll_summary: PollSummary = 1;
     receiver_state: ReceiverState = 1;

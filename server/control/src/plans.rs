@@ -54,6 +54,7 @@ pub struct Plans {
     open: Arc<Mutex<BTreeMap<String, Arc<PlanRun>>>>,
     /// Of each cluster with a policy.
     restraints: Arc<Mutex<BTreeMap<ClusterName, Restraint>>>,
+    previews: Arc<preview::ShownWarnings>,
     /// Held from the check that no other plan has started until the new one has.
     submitting: Arc<tokio::sync::Mutex<()>>,
 }
@@ -85,6 +86,7 @@ impl Plans {
             defragmentation: Arc::default(),
             open: Arc::default(),
             restraints: Arc::default(),
+            previews: Arc::default(),
             submitting: Arc::default(),
         }
     }

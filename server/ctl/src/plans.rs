@@ -13,7 +13,7 @@ use quorate_api::{
     client::{ApiClient, Received},
     endpoints::{
         ApprovePlan, CancelPlan, ConfirmPlan, DenyPlan, Endpoint, GetPlan, ListPlans, PausePlan,
-        ResumePlan, SubmitPlan,
+        ResumePlan, SkipPlanStep, SubmitPlan,
     },
 };
 use quorate_model::{Expect, PlanState, ReasonCode};
@@ -398,6 +398,14 @@ pub enum PlanSubcommand {
         #[arg(long, value_name = "N")]
         step: Option<usize>,
     },
+    /// Go on without the current manual step; the result of the plan then says so
+    Skip {
+        #[command(flatten)]
+        decision: PlanDecisionArgs,
+        /// Number of the step; the command fails if the plan is at another one
+        #[arg(long, value_name = "N")]
+        step: Option<usize>,
+    },
     /// Approve a plan that another user requested
     Approve(PlanDecisionArgs),
     /// Deny a plan that waits for approval
@@ -472,6 +480,7 @@ impl PlanSubcommand {
             | Self::Resume { decision, .. }
             | Self::Cancel(decision)
             | Self::Confirm { decision, .. }
+            | Self::Skip { decision, .. }
             | Self::Approve(decision)
             | Self::Deny(decision)
                 if decision.dry_run =>
@@ -484,6 +493,7 @@ impl PlanSubcommand {
             Self::Deny(decision) => decision.halt(client, |id| DenyPlan { id }).await,
             Self::Resume { decision, exec, .. } => decision.resume(client, exec.as_deref()).await,
             Self::Confirm { decision, step } => decision.confirm(client, step).await,
+            Self::Skip { decision, step } => decision.skip(client, step).await,
             Self::Approve(decision) => decision.approve(client).await,
         }
     }
@@ -592,6 +602,21 @@ impl PlanDecisionArgs {
         };
         let plan = self.send(client, |id| ConfirmPlan { id }, &body).await?;
         self.follow_or_print(client, &plan, Exit::Done).await
+    }
+
+    async fn skip(&self, client: &ApiClient, step: Option<usize>) -> Result<Exit, CtlError> {
+        let plan = self.get_with_digest(client).await?;
+        let current = plan.current();
+        let body = ConfirmPlanRequest {
+            step: step.or(current.map(|(position, _)| position + 1)),
+            reason: self.reason.clone(),
+            digest: self.digest.clone(),
+        };
+        let skipped = self.send(client, |id| SkipPlanStep { id }, &body).await?;
+        if let Some(number) = body.step {
+            output::print_error(format!("quorate: step {number} was skipped"));
+        }
+        self.follow_or_print(client, &skipped, Exit::Done).await
     }
 
     /// Shows the steps that a policy proposes, asks for confirmation, and starts exactly these steps.

@@ -95,8 +95,12 @@ impl<'a> Outline<'a> {
         }
     }
 
-    /// Prints the notes that are not among the checks.
+    /// Prints the notes that are not among the checks. They assume success, so a refusal has none, unless
+    /// it is a runbook.
     pub fn print_notes(&self) {
+        if self.is_refused() && !self.is_recovery {
+            return;
+        }
         for note in self.notes {
             if self.checks.iter().all(|check| check.text != *note) {
                 output::print(format!("  note: {note}"));

@@ -81,6 +81,7 @@ fn authenticated_routes() -> Vec<Route> {
         route(plans::resume),
         route(plans::cancel),
         route(plans::confirm),
+        route(plans::skip),
         route(plans::claim),
         route(plans::report),
         route(plans::approve),

@@ -173,22 +173,33 @@ mod full {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn printed_confirmation_counts_only_for_its_own_step() {
+    async fn printed_confirmation_and_skip_count_only_for_their_own_step() {
         let (_console, ctl) = with_admin(Running::start().await).await;
         let mut restart = ctl.spawn("restart sim --reason x --yes --expect restart --exec true");
         let mut lines = BufReader::new(restart.stderr.take().unwrap()).lines();
-        let mut next_confirmation = async || loop {
+        let mut next = async |words: &str| loop {
             let line = lines.next_line().await.unwrap().unwrap();
-            if line.contains("plan confirm") {
-                return printed_command(&line, "plan confirm").to_owned();
+            if line.contains(words) {
+                return printed_command(&line, words).to_owned();
             }
         };
-        let first = next_confirmation().await;
+        let confirm = next("plan confirm").await;
+        let refusal = ctl.expect(1, &confirm).await;
+        assert!(refusal.contains("has not restarted"), "{refusal}");
+        let first = next("plan skip").await;
         ctl.expect(0, &first).await;
-        let second = next_confirmation().await;
-        let refusal = ctl.expect(1, &first).await;
-        assert!(refusal.contains("Nothing was confirmed"), "{refusal}");
+        let second = next("plan skip").await;
+        for (late, words) in [
+            (confirm, "Nothing was confirmed"),
+            (first, "Nothing was skipped"),
+        ] {
+            let refusal = ctl.expect(1, &late).await;
+            assert!(refusal.contains(words), "{refusal}");
+        }
         ctl.expect(0, &second).await;
+        let id = newest(&ctl).await["id"].as_str().unwrap().to_owned();
+        let shown = ctl.expect(0, &format!("plan show {id}")).await;
+        assert_eq!(shown.matches("[skipped]").count(), 2, "{shown}");
     }
 
     #[tokio::test(flavor = "multi_thread")]

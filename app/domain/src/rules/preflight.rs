@@ -190,6 +190,11 @@ impl<'a> Checks<'a> {
     fn push(&mut self, level: Level, code: ReasonCode, text: String) {
         self.list.push(Check::new(level, code, text));
     }
+
+    /// For a code that can apply to several members or issues: see [`Check::subject`].
+    fn push_about(&mut self, subject: &str, level: Level, code: ReasonCode, text: String) {
+        self.list.push(Check::new(level, code, text).about(subject));
+    }
 }
 
 /// The voters that the cluster depends on after `action`, without the leader. Before the request is

@@ -219,6 +219,10 @@ pub(super) fn start_before_adding(address: &str) -> String {
     format!("The new node must already run at {address}, with an empty data directory.")
 }
 
+pub(crate) fn unfinished_join() -> String {
+    "If the change ends before the node has joined, do not unseal it: it would join without checks. Restart it and add it again.".to_owned()
+}
+
 /// `new_id` ends the last sentence. It is empty if the member may return with its ID.
 pub(super) fn removed(view: &ClusterView, member: &MemberId, new_id: &str) -> Vec<String> {
     let name = view.label_of(member);
@@ -241,6 +245,11 @@ pub fn moved_leader(was: Option<&str>, is: Option<&str>) -> String {
         word(was),
         word(is)
     )
+}
+
+#[must_use]
+pub fn moved_target(was: &str, is: &str) -> String {
+    format!("The state of the member has changed. Before: {was}. Now: {is}.")
 }
 
 #[must_use]

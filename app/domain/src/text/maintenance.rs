@@ -326,6 +326,14 @@ pub fn waits_for_reboot(host: &str, id: &str) -> String {
     )
 }
 
+pub(crate) fn has_old_process(name: &str) -> String {
+    format!("{name} has not restarted: it reports the same process as before")
+}
+
+pub(crate) fn is_still_away(name: &str) -> String {
+    format!("{name} does not respond, so its restart is not over")
+}
+
 #[must_use]
 pub fn waits_for_boot(host: &str) -> String {
     format!("{host} has gone down. There is no proof yet that all its members have started again.")

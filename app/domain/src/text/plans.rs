@@ -144,11 +144,25 @@ pub(crate) fn plan_notes(
     let removals = steps
         .iter()
         .filter(|step| step.task == Task::Remove && step.group.is_none());
-    notes.extend(removals.filter_map(|step| step.member_id.as_ref()).map(|id| {
-        let name = view.label_of(id);
-        format!("After its removal, make sure that nothing starts {name} again with its old data.")
-    }));
+    let removed = removals.filter_map(|step| step.member_id.as_ref());
+    notes.extend(removed.map(|id| keep_removed_member_off(view.label_of(id))));
     notes
+}
+
+pub(crate) fn keep_removed_member_off(name: &str) -> String {
+    format!("After its removal, make sure that nothing starts {name} again with its old data.")
+}
+
+pub(crate) fn new_warning(text: &str) -> String {
+    format!("New warning: {text}")
+}
+
+pub(crate) fn moved_leaver(name: &str, works: bool) -> String {
+    if works {
+        format!("{name} takes part again.")
+    } else {
+        format!("{name} no longer takes part.")
+    }
 }
 
 #[must_use]
@@ -181,10 +195,17 @@ pub(crate) fn plan_paused(plan: &OpenPlan) -> Statement {
 }
 
 pub(crate) fn plan_succeeded(plan: &Plan) -> String {
-    match &plan.recovery {
+    let steps = plan.steps.iter().zip(1_usize..);
+    let skipped = steps
+        .filter(|(step, _)| step.is_skipped)
+        .map(|(step, number)| format!("Step {number} was skipped: {}.", step.text));
+    let mut sentences: Vec<String> = skipped.collect();
+    sentences.push(match &plan.recovery {
         Some(recovery) => super::recovered(recovery),
-        None => "All steps are done.".to_owned(),
-    }
+        None if sentences.is_empty() => "All steps are done.".to_owned(),
+        None => "All other steps are done.".to_owned(),
+    });
+    sentences.join(" ")
 }
 
 pub(crate) fn nothing_to_do() -> String {
@@ -447,6 +468,10 @@ pub(crate) fn machine_is_taken(address: &str, member: &str) -> String {
 
 pub(crate) fn not_listening(address: &str) -> String {
     format!("{address} accepts no connections yet")
+}
+
+pub(crate) fn other_version(name: &str, version: &str) -> String {
+    format!("{name} reports {version}, not the version of the plan")
 }
 
 pub(crate) fn leaves_first() -> String {

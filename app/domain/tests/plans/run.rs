@@ -353,7 +353,7 @@ impl Run {
             is_listening: self.cluster.nodes[node].process != Process::Stopped,
             ..self.evidence(view)
         };
-        if step.needs_confirmation && plan::contradiction(&self.plan, &evidence).is_none() {
+        if step.needs_confirmation && plan::contradiction(&self.plan, &evidence, None).is_none() {
             let mut confirmed = self.plan.clone();
             plan::advance(&mut confirmed, &Next::Finish(None), &evidence, self.now);
             self.plan = confirmed;

@@ -47,6 +47,7 @@ pub enum AuditAction {
     PlanTaskReported,
     PlanStepDone,
     PlanStepReopened,
+    PlanStepSkipped,
     PlanConfirmed,
     PlanPaused,
     PlanResumed,
@@ -245,6 +246,7 @@ impl AuditAction {
             | Self::PlanTaskReported
             | Self::PlanStepDone
             | Self::PlanStepReopened
+            | Self::PlanStepSkipped
             | Self::PlanConfirmed
             | Self::PlanPaused
             | Self::PlanResumed

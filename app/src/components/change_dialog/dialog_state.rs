@@ -8,7 +8,10 @@ use leptos::{
 use quorate_domain::{change::PreviewBasis, preflight};
 use quorate_model::{Action, Change, ClusterView, Level, MemberId, Preview, Timestamp, Verb};
 
-use super::draft::{ActionInput, ChangeForm, PreviewStatus, non_empty};
+use super::{
+    draft::{ActionInput, ChangeForm, PreviewStatus, non_empty},
+    submission::{Submission, new_key},
+};
 use crate::{
     api::{self, RequestFailure},
     live::{Live, use_live},
@@ -57,16 +60,13 @@ pub struct DialogState {
     pub reason: RwSignal<String>,
     pub ticket: RwSignal<String>,
     pub typed_name: RwSignal<String>,
-    pub sending: RwSignal<bool>,
-    /// Why the server rejected the change.
-    pub rejection: RwSignal<Option<RequestFailure>>,
+    pub submission: Submission,
     pub change: RwSignal<Option<Change>>,
     /// The change is running, but its state cannot be read at the moment.
     pub is_stale: RwSignal<bool>,
     live: Live,
     /// Counts requested previews, so that a late response to an earlier request is dropped.
     request_count: StoredValue<u32>,
-    key: StoredValue<String>,
 }
 
 impl DialogState {
@@ -85,13 +85,11 @@ impl DialogState {
             reason: RwSignal::new(String::new()),
             ticket: RwSignal::new(String::new()),
             typed_name: RwSignal::new(String::new()),
-            sending: RwSignal::new(false),
-            rejection: RwSignal::new(None),
+            submission: Submission::new(),
             change: RwSignal::new(None),
             is_stale: RwSignal::new(false),
             live: use_live(),
             request_count: StoredValue::new(0),
-            key: StoredValue::new(String::new()),
         }
     }
 
@@ -118,13 +116,12 @@ impl DialogState {
         };
         let request_count = self.count_request();
         self.preview.set(PreviewRequest::Loading);
-        self.rejection.set(None);
+        self.submission.rejection.set(None);
         spawn_local(async move {
             let response = api::change::preview(self.cluster(), action).await;
             if self.request_count.try_get_value() != Some(request_count) {
                 return;
             }
-            self.key.set_value(new_key());
             self.received_at.set(self.live.now.get_untracked());
             self.preview.set(match response {
                 Ok(preview) => PreviewRequest::Ready(Box::new(preview)),
@@ -141,7 +138,7 @@ impl DialogState {
         {
             self.count_request();
             self.preview.set(PreviewRequest::NoAddress);
-            self.rejection.set(None);
+            self.submission.rejection.set(None);
         }
     }
 
@@ -160,28 +157,30 @@ impl DialogState {
         if untrack(move || self.disabled_reason()).is_some() {
             return;
         }
-        self.sending.set(true);
-        self.rejection.set(None);
         let request = api::change::SubmitRequest {
             cluster: self.cluster(),
             action: preview.action,
             fingerprint: preview.fingerprint,
             reason: self.reason.get_untracked().trim().to_owned(),
             ticket: non_empty(&self.ticket.get_untracked()),
-            key: self.key.get_value(),
+            key: new_key(),
         };
-        spawn_local(async move {
-            let response = api::change::submit(request).await;
-            // `None`: the dialog was closed in the meantime; the change is listed under Changes.
-            if self.sending.try_set(false).is_some() {
-                return;
-            }
-            match response {
-                Ok(change) => self.change.set(Some(change)),
-                Err(failure) if failure.open_step_up() => {}
-                Err(failure) => self.rejection.set(Some(failure)),
-            }
+        let (submission, change) = (self.submission, self.change);
+        submission.start(move || {
+            let request = request.clone();
+            spawn_local(async move {
+                // If the dialog was closed in the meantime, the change is listed under Changes.
+                if let Some(recorded) = submission.finish(api::change::submit(request).await) {
+                    change.set(Some(recorded));
+                }
+            });
         });
+    }
+
+    /// Whether the change is recorded, or may be. Its fields then no longer matter.
+    #[must_use]
+    pub fn is_submitted(self) -> bool {
+        self.change.with(Option::is_some) || self.submission.is_lost()
     }
 
     /// Keeps `change` up to date from the event stream, or by polling once a second if the stream
@@ -250,10 +249,11 @@ impl DialogState {
     /// The differences between the live view and the state that the preview is based on.
     #[must_use]
     pub fn moved(self) -> Vec<String> {
-        if self.sending.get() || self.change.with(Option::is_some) {
+        // The differences may be the effect of this very change.
+        if self.submission.is_open() || self.change.with(Option::is_some) {
             return Vec::new();
         }
-        let reported = self.rejection.with(|failure| {
+        let reported = self.submission.rejection.with(|failure| {
             failure
                 .as_ref()
                 .map(|failure| failure.0.moved.clone())
@@ -298,7 +298,7 @@ impl DialogState {
         let draft = ChangeForm {
             preview,
             moved: !self.moved().is_empty(),
-            sending: self.sending.get(),
+            sending: self.submission.is_open(),
             reason: &reason,
             ticket: &ticket,
             name: name.as_deref().map(|name| (name, typed_name.as_str())),
@@ -318,20 +318,9 @@ fn worst(preview: &Preview) -> Level {
 
 /// The same rules as on the server, applied to the browser's view.
 fn moved(decided_on: &PreviewBasis, view: &ClusterView, action: &Action) -> Vec<String> {
-    decided_on.moved(&PreviewBasis::of(view, &preflight::check(view, action)))
-}
-
-/// An idempotency key, so that sending the request twice creates one change. Not a secret.
-fn new_key() -> String {
-    #[cfg(feature = "hydrate")]
-    {
-        let part = || {
-            web_sys::js_sys::Math::random()
-                .to_string()
-                .replace("0.", "")
-        };
-        format!("page-{}-{}", part(), part())
-    }
-    #[cfg(not(feature = "hydrate"))]
-    String::new()
+    decided_on.moved(&PreviewBasis::of(
+        view,
+        action,
+        &preflight::check(view, action),
+    ))
 }

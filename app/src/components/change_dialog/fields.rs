@@ -31,7 +31,7 @@ fn address(state: DialogState) -> AnyView {
             class="aim"
             on:submit=submit
             on:input=move |_| state.discard_preview()
-            hidden=move || state.change.with(Option::is_some)
+            hidden=move || state.is_submitted()
         >
             <TextField
                 class="field field-wide"
@@ -77,7 +77,7 @@ fn target(state: DialogState) -> AnyView {
         state.load_preview();
     };
     view! {
-        <div class="aim" hidden=move || state.change.with(Option::is_some)>
+        <div class="aim" hidden=move || state.is_submitted()>
             <div class="field">
                 <label class="field-label" for="dialog-target">{words::TARGET}</label>
                 <select class="input" id="dialog-target" on:change=choose>{options}</select>
@@ -153,7 +153,7 @@ pub fn Fields(state: DialogState) -> impl IntoView {
             id="dialog-form"
             class="fields"
             on:submit=submit
-            hidden=move || state.change.with(Option::is_some)
+            hidden=move || state.is_submitted()
         >
             {name}
             <TextField

@@ -92,7 +92,7 @@ impl MaintenanceDialog {
         };
         let force = self.is_forced();
         let wait_ms = (self.is_blocked() && !force).then_some(WAIT_MS);
-        let (reason, ticket) = self.request.begin();
+        let (reason, ticket) = self.request.reason_and_ticket();
         let request = MaintenanceRequest {
             target,
             duration_ms: self.duration.get().parse().unwrap_or_default(),
@@ -104,12 +104,17 @@ impl MaintenanceDialog {
             expect: self.expect.get(),
             boot_id: None,
         };
-        spawn_local(async move {
-            let response = api::maintenance::start(request).await;
-            // The cluster's page shows it from now on.
-            if self.request.finish(response).is_some() {
-                close.run(());
-            }
+        let submission = self.request.submission;
+        // It needs no key: the same request of the same caller repeats the open maintenance.
+        submission.start(move || {
+            let request = request.clone();
+            spawn_local(async move {
+                let response = api::maintenance::start(request).await;
+                // The cluster's page shows it from now on.
+                if submission.finish(response).is_some() {
+                    close.run(());
+                }
+            });
         });
     }
 }
@@ -153,7 +158,8 @@ pub(super) fn opened(
     let based_on = memo(move || state.read(basis).unwrap_or_default());
     let label = memo(move || state.label());
     let why = memo(move || state.disabled_reason());
-    let rejection = state.request.rejection_notice();
+    // A refused request may have moved leadership.
+    let rejection = state.request.submission.notice(words::NOT_STARTED, false);
     let answer = reactive_view(move || state.answer.with(|answer| answer_view(answer.as_ref())));
     view! {
         <header class="dialog-head">

@@ -10,6 +10,7 @@ use super::{
     draft::{PreviewStatus, non_empty},
     progress::notes,
     request::{RequestForm, expect_field, footer, members, select, zones},
+    submission::new_key,
 };
 use crate::{
     api::{self, RequestFailure, plan::PlanPreview},
@@ -72,7 +73,7 @@ impl PlanDialog {
             return;
         }
         self.requested.set(loading.clone());
-        self.request.rejection.set(None);
+        self.request.submission.rejection.set(None);
         let (cluster, group) = self.place.get_value();
         spawn_local(async move {
             let response = api::plan::preview(cluster, group, goal.clone()).await;
@@ -113,7 +114,7 @@ impl PlanDialog {
             return;
         };
         let (cluster, group) = self.place.get_value();
-        let (reason, ticket) = self.request.begin();
+        let (reason, ticket) = self.request.reason_and_ticket();
         let request = PlanRequest {
             goal,
             group,
@@ -122,14 +123,19 @@ impl PlanDialog {
             reason,
             ticket,
         };
-        spawn_local(async move {
-            let response = api::plan::submit(cluster, request).await;
-            if let Some(id) = self.request.finish(response) {
-                // If this fails, the cluster's page has a link to the plan.
-                let _stays = window()
-                    .location()
-                    .set_href(&format!("{pages}/{}", segment(&id)));
-            }
+        let (submission, key) = (self.request.submission, new_key());
+        submission.start(move || {
+            let (cluster, request) = (cluster.clone(), request.clone());
+            let (key, pages) = (key.clone(), pages.clone());
+            spawn_local(async move {
+                let response = api::plan::submit(cluster, request, Some(key)).await;
+                if let Some(id) = submission.finish(response) {
+                    // If this fails, the cluster's page has a link to the plan.
+                    let _stays = window()
+                        .location()
+                        .set_href(&format!("{pages}/{}", segment(&id)));
+                }
+            });
         });
     }
 }
@@ -171,7 +177,7 @@ pub fn opened(
     let preview = memo(move || state.preview());
     let upper = reactive_view(move || preview.with(summary));
     let steps = reactive_view(move || state.read(steps_and_notes));
-    let rejection = state.request.rejection_notice();
+    let rejection = state.request.submission.notice(actions::NOT_DONE, false);
     let form = state.request.form(None, send);
     let command = memo(move || state.read(|shown| shown.plan.command.clone()));
     let command = state.request.command(command);

@@ -13,7 +13,6 @@ use super::{
     progress::notes,
 };
 use crate::{
-    api::RequestFailure,
     components::notice::problem_notice,
     live::use_live,
     reactive::memo,
@@ -116,20 +115,4 @@ pub fn moved(state: DialogState, moved: Vec<String>, again: Callback<()>) -> Any
         </div>
     }
     .into_any()
-}
-
-/// Why the server rejected the change. [`moved`] shows the differences.
-pub fn rejection(failure: &RequestFailure) -> AnyView {
-    if !failure.0.moved.is_empty() {
-        return ().into_any();
-    }
-    if failure.is_unanswered() {
-        let link = crate::base::path("/changes");
-        return view! {
-            {problem_notice(&failure.0, Some(words::MAYBE_DONE))}
-            <p><a href=link>{words::CHECK_CHANGES_LIST}</a></p>
-        }
-        .into_any();
-    }
-    problem_notice(&failure.0, Some(words::NOT_DONE))
 }

@@ -110,7 +110,7 @@ pub fn remaining_steps(change: &Change) -> AnyView {
     };
     view! {
         {(!now.is_empty()).then(|| notes(words::WHAT_NOW, &now))}
-        {(!change.notes.is_empty()).then(|| notes(words::NOTES, &change.notes))}
+        {(!change.advice().is_empty()).then(|| notes(words::NOTES, change.advice()))}
     }
     .into_any()
 }

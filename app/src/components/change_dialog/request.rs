@@ -8,11 +8,10 @@ use super::{
     command::Command,
     draft::{ChangeForm, PreviewStatus, non_empty},
     focus,
-    preview_panel::rejection,
+    submission::Submission,
 };
 use crate::{
-    api::RequestFailure,
-    components::{notice::problem_notice, text_field::TextField},
+    components::text_field::TextField,
     reactive::{memo, reactive_view},
     words::{
         actions as words,
@@ -25,9 +24,7 @@ use crate::{
 pub struct RequestForm {
     reason: RwSignal<String>,
     ticket: RwSignal<String>,
-    sending: RwSignal<bool>,
-    /// Why the server rejected it.
-    pub rejection: RwSignal<Option<RequestFailure>>,
+    pub submission: Submission,
 }
 
 impl RequestForm {
@@ -35,8 +32,7 @@ impl RequestForm {
         Self {
             reason: RwSignal::new(String::new()),
             ticket: RwSignal::new(String::new()),
-            sending: RwSignal::new(false),
-            rejection: RwSignal::new(None),
+            submission: Submission::new(),
         }
     }
 
@@ -47,7 +43,7 @@ impl RequestForm {
         let draft = ChangeForm {
             preview,
             moved: false,
-            sending: self.sending.get(),
+            sending: self.submission.is_open(),
             reason: &reason,
             ticket: &ticket,
             name: None,
@@ -55,37 +51,9 @@ impl RequestForm {
         draft.disabled_reason()
     }
 
-    /// Marks it as being sent, and returns its reason and ticket.
-    pub fn begin(self) -> (String, Option<String>) {
-        self.sending.set(true);
-        self.rejection.set(None);
+    pub fn reason_and_ticket(self) -> (String, Option<String>) {
         let reason = self.reason.get_untracked().trim().to_owned();
         (reason, non_empty(&self.ticket.get_untracked()))
-    }
-
-    /// The ID in the response, if the request was accepted and the dialog is still open.
-    pub fn finish(self, response: Result<String, RequestFailure>) -> Option<String> {
-        if self.sending.try_set(false).is_some() {
-            return None;
-        }
-        match response {
-            Ok(id) => return Some(id),
-            Err(failure) if failure.open_step_up() => {}
-            Err(failure) => self.rejection.set(Some(failure)),
-        }
-        None
-    }
-
-    pub fn rejection_notice(self) -> AnyView {
-        reactive_view(move || {
-            self.rejection.get().map(|failure| {
-                if failure.is_unanswered() {
-                    rejection(&failure)
-                } else {
-                    problem_notice(&failure.0, Some(words::NOT_DONE))
-                }
-            })
-        })
     }
 
     /// The form that the primary button submits. `more` is between the reason and the ticket.

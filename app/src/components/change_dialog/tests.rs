@@ -106,7 +106,7 @@ fn lists_differences_and_offers_new_review() {
         decided(Level::Allow, "In sync.")(state);
         let mut failure = failed(409, "cluster-moved");
         failure.0.moved = vec!["node-2 leads now.".to_owned()];
-        state.rejection.set(Some(failure));
+        state.submission.rejection.set(Some(failure));
     });
     for text in [
         words::MOVED_TITLE,
@@ -157,7 +157,10 @@ fn unknown_outcome_shows_next_step() {
 fn refused_request_reports_that_nothing_changed() {
     let html = dialog(&promote(), |state| {
         decided(Level::Allow, "In sync.")(state);
-        state.rejection.set(Some(failed(503, "audit-unavailable")));
+        state
+            .submission
+            .rejection
+            .set(Some(failed(503, "audit-unavailable")));
     });
     assert!(html.contains("The audit log cannot be written."));
     assert!(html.contains(words::NOT_DONE));
@@ -165,15 +168,27 @@ fn refused_request_reports_that_nothing_changed() {
 }
 
 #[test]
-fn lost_response_is_shown_as_unknown_outcome() {
-    let html = dialog(&promote(), |state| {
-        decided(Level::Allow, "In sync.")(state);
-        state
-            .rejection
-            .set(Some(failed(503, crate::api::CONSOLE_UNREACHABLE)));
-    });
-    assert!(html.contains(words::MAYBE_DONE));
-    assert!(!html.contains(words::NOT_DONE));
+fn lost_response_is_unknown_until_a_repetition_is_decided() {
+    let lost = (503, crate::api::CONSOLE_UNREACHABLE);
+    for (failures, is_known) in [
+        (vec![lost], false),
+        (vec![(502, "answer-not-understood")], false),
+        (vec![(504, "timed-out")], false),
+        (vec![(401, "not-signed-in")], true),
+        (vec![lost, (401, "not-signed-in")], false),
+        (vec![lost, (422, "refused")], true),
+    ] {
+        let html = dialog(&promote(), |state| {
+            decided(Level::Allow, "In sync.")(state);
+            for (status, code) in &failures {
+                state.submission.finish::<()>(Err(failed(*status, code)));
+            }
+        });
+        assert_eq!(html.contains(words::NOT_DONE), is_known, "{failures:?}");
+        for unknown in [words::MAYBE_DONE, words::WHY_SENDING] {
+            assert_eq!(html.contains(unknown), !is_known, "{failures:?}");
+        }
+    }
 }
 
 #[test]
@@ -209,7 +224,7 @@ fn dialog_escapes_hostile_texts() {
         state.preview.set(PreviewRequest::Ready(Box::new(preview)));
         let mut failure = failed(422, "refused");
         failure.0.detail = Some(HOSTILE.to_owned());
-        state.rejection.set(Some(failure));
+        state.submission.rejection.set(Some(failure));
     });
     assert!(!html.contains("<script"));
     assert!(html.contains("&lt;script"));

@@ -135,6 +135,16 @@ fn unsaved_snapshot_is_shown_as_skipped() {
 }
 
 #[test]
+fn restart_can_be_skipped_and_is_then_shown_as_skipped() {
+    let mut plan = restart(PlanState::Waiting, 1, 3);
+    plan.steps[0].is_skipped = true;
+    let html = page(plan, true);
+    assert_contains(&html, &["data-state=\"skipped\"", "value=\"skip\""]);
+    let stop = page(recovery(PlanState::Waiting, 1), true);
+    assert!(!stop.contains("value=\"skip\""), "{stop}");
+}
+
+#[test]
 fn plan_survives_the_live_document() {
     let shown = ShownPlan::new(restart(PlanState::Running, 1, 3), true);
     let json = serde_json::to_value(&shown).unwrap_or_default();

@@ -148,6 +148,18 @@ fn job_is_whole_beyond_the_period() {
 }
 
 #[test]
+fn skipped_step_is_shown_with_its_job() {
+    let job = json!({"id": "a", "title": "Restart all members"});
+    let text = json!("Restart all members: step 2 was skipped: Restart n2.");
+    let log = [
+        of_job("plan_requested", &job),
+        with(of_job("plan_step_skipped", &job), "text", text),
+        of_job("plan_ended", &job),
+    ];
+    assert_shows(&collected(&log, |_| true), &["2 was skipped: Restart n2."]);
+}
+
+#[test]
 fn approval_that_was_not_saved_does_not_count() {
     let job = json!({"id": "a", "title": "Replace n3"});
     let log = [

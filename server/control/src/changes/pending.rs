@@ -458,6 +458,7 @@ fn missing_status(view: &ClusterView, action: &Action) -> Vec<Check> {
         level: Level::Refuse,
         axis: Axis::Availability,
         text: issue.text.clone(),
+        subject: None,
     }));
     checks
 }
@@ -466,5 +467,5 @@ fn missing_status(view: &ClusterView, action: &Action) -> Vec<Check> {
 pub(crate) fn preview_basis(view: &ClusterView, action: &Action) -> PreviewBasis {
     let mut checks = preflight::check(view, action);
     checks.retain(|check| check.code != ReasonCode::ChangeRunning);
-    PreviewBasis::of(view, &checks)
+    PreviewBasis::of(view, action, &checks)
 }

@@ -8,8 +8,8 @@ use quorate_audit_log::Intent;
 use quorate_domain::{change, text::duration};
 use quorate_driver_api::Applied;
 use quorate_model::{
-    Action, Axis, Change, ChangeId, Check, ClusterView, EventCause, EventKind, Expectation,
-    IssueCode, Level, MemberId, ReasonCode, RecoveryOperation, Timestamp,
+    Action, Axis, Change, ChangeId, ChangeState, Check, ClusterView, EventCause, EventKind,
+    Expectation, IssueCode, Level, MemberId, ReasonCode, RecoveryOperation, Timestamp,
 };
 use response::StepResult;
 use serde_json::{Value, json};
@@ -94,6 +94,7 @@ pub(crate) fn snapshot_running(monitor: &ClusterMonitor, action: &Action) -> Opt
         level: Level::Refuse,
         axis: Axis::Durability,
         text: "A snapshot of this cluster is already running.".to_owned(),
+        subject: None,
     })
 }
 
@@ -349,8 +350,11 @@ impl RunningChange {
                     steps::advance(shown, self.changes.core.now());
                 });
                 let outcome = self.poll_for(&change, timeout).await;
-                self.judge(&change, outcome, None)
-                    .map(|ending| ending.with(exchange).noting(note))
+                let ending = self.judge(&change, outcome, None)?;
+                // After a removal, a backend may advise to delete the member's data.
+                let is_valid = ending.state == ChangeState::Succeeded
+                    || !matches!(change.action, Action::Remove { .. });
+                Some(ending.with(exchange).noting(note.filter(|_| is_valid)))
             }
             StepResult::Lost { text } => {
                 let waiting = format!(

@@ -27,6 +27,13 @@ impl ClusterMonitor {
         self.share_work();
     }
 
+    /// Whether the plan with this ID holds the cluster, or one of its groups.
+    pub(crate) fn has_open_plan(&self, id: &str) -> bool {
+        let is_meant = |plan: &OpenPlan| plan.id == id;
+        let is_own = self.state.read().work.plan.as_ref().is_some_and(is_meant);
+        is_own || self.groups.plans.lock().values().any(is_meant)
+    }
+
     pub(crate) fn set_unreadable(&self, work: Vec<UnreadableWork>) {
         self.state.write().work.unreadable = work;
         self.share_work();

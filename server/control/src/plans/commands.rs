@@ -1,9 +1,9 @@
-//! Pause, resume, cancel, confirm and claim. They need the permissions of the plan itself.
+//! Pause, resume, cancel, confirm, skip and claim. They need the permissions of the plan itself.
 
 use std::sync::Arc;
 
 use quorate_audit_log::Draft;
-use quorate_domain::{plan, plan::Next};
+use quorate_domain::{maintenance::Sighting, plan, plan::Next};
 use quorate_model::{
     ChangeState, Plan, PlanRequest, PlanState, StepClaim, Task, audit::AuditAction,
 };
@@ -14,6 +14,7 @@ use crate::{
     approvals::{Requester, Subject},
     auth::step_up::{ProofId, ProtectedAction, add_evidence, steps_of},
     base::detached,
+    monitor::POLL_WAIT,
 };
 
 pub(super) enum PlanCommand {
@@ -22,6 +23,7 @@ pub(super) enum PlanCommand {
     Cancel,
     /// With the number of the step, from 1.
     Confirm(Option<usize>),
+    Skip(Option<usize>),
     Claim(StepClaim),
 }
 
@@ -70,7 +72,7 @@ impl Plans {
     }
 
     /// Starts a proposal, or confirms that the current manual step was carried out. With `step`, its number from 1, a late
-    /// confirmation cannot count for the restart of the next member.
+    /// confirmation cannot count for the restart of the next member. It is refused if a fresh poll contradicts it.
     ///
     /// # Errors
     /// As [`Plans::pause`]; for a proposal, as [`Plans::submit`].
@@ -82,6 +84,21 @@ impl Plans {
         decision: &Decision,
     ) -> Result<Plan> {
         self.command(PlanCommand::Confirm(step), operator, id, decision)
+            .await
+    }
+
+    /// Goes on without the current manual step, and records that. `step` is as for [`Plans::confirm`].
+    ///
+    /// # Errors
+    /// As [`Plans::pause`].
+    pub async fn skip(
+        &self,
+        operator: &Operator,
+        id: &str,
+        step: Option<usize>,
+        decision: &Decision,
+    ) -> Result<Plan> {
+        self.command(PlanCommand::Skip(step), operator, id, decision)
             .await
     }
 
@@ -192,17 +209,22 @@ impl Plans {
                 return Ok(plan);
             }
             (PlanCommand::Confirm(step), PlanState::Running | PlanState::Waiting) => {
-                let step = step.unwrap_or(position(seen) + 1);
-                if step != position(&plan) + 1 {
-                    return Err(ControlError::WrongState {
-                        what: format!("this plan is at step {}, not {step}", position(&plan) + 1),
-                        hint: "Nothing was confirmed. Read the plan again to see its state.",
-                    });
-                }
+                let hint = "Nothing was confirmed. Read the plan again to see its state.";
+                let step = require_step(&plan, step.unwrap_or(position(seen) + 1), hint)?;
                 let what = format!("step {step} was confirmed.");
                 let entry = entry(AuditAction::PlanConfirmed, &what);
                 self.confirm_step(&mut plan, operator).await?;
                 entry
+            }
+            (
+                PlanCommand::Skip(step),
+                PlanState::Running | PlanState::Waiting | PlanState::Paused,
+            ) => {
+                let hint = "Nothing was skipped. Read the plan again to see its state.";
+                let step = require_step(&plan, step.unwrap_or(position(seen) + 1), hint)?;
+                let text = self.skip_step(&mut plan).await?;
+                let what = format!("step {step} was skipped: {text}.");
+                entry(AuditAction::PlanStepSkipped, &what)
             }
             (PlanCommand::Claim(claim), state) if state.is_active() => {
                 let what = self.claim_step(&mut plan, &claim, operator).await?;
@@ -251,40 +273,74 @@ impl Plans {
     }
 
     async fn confirm_step(&self, plan: &mut Plan, operator: &Operator) -> Result<()> {
-        let facts = self.read_facts(plan).await?;
-        let task = plan.current().map(|(_, step)| step.task.clone());
-        let can_be_confirmed = plan
-            .current()
-            .is_some_and(|(_, current)| match current.task {
-                Task::StartNode { .. } | Task::StopNode => true,
-                Task::Recover { step, .. } if step.can_be_confirmed() => true,
-                _ => current.needs_confirmation,
-            });
-        match (task, facts) {
-            (Some(Task::Restart), Some(facts)) => {
-                let id = facts
-                    .maintenance
-                    .map(|maintenance| maintenance.id)
-                    .unwrap_or_default();
-                self.maintenance.confirm_restart(operator, &id).await
-            }
-            (Some(_), Some(facts)) if can_be_confirmed => {
-                if let Some(what) = facts.with(|evidence| plan::contradiction(plan, evidence)) {
-                    return Err(ControlError::WrongState {
-                        what,
-                        hint: "Run the command of the step on its machine first.",
-                    });
-                }
-                facts.with(|evidence| {
-                    plan::advance(plan, &Next::Finish(None), evidence, self.core.now())
-                });
-                Ok(())
-            }
-            _ => Err(ControlError::WrongState {
-                what: "the current step of this plan cannot be confirmed".to_owned(),
-                hint: "It continues by itself when the cluster shows its result.",
-            }),
+        let not_possible = || ControlError::WrongState {
+            what: "the current step of this plan cannot be confirmed".to_owned(),
+            hint: "It continues by itself when the cluster shows its result.",
+        };
+        let (_, step) = plan.current().ok_or_else(not_possible)?;
+        let can_be_confirmed = match step.task {
+            Task::StartNode { .. } | Task::StopNode | Task::Restart => true,
+            Task::Recover { step, .. } if step.can_be_confirmed() => true,
+            _ => step.needs_confirmation,
+        };
+        if !can_be_confirmed {
+            return Err(not_possible());
         }
+        let is_restart = step.task == Task::Restart;
+        let hint = if step.can_be_skipped() {
+            "Carry out the step first. To go on without it, skip it: on the page of the plan, or with `quorate ctl plan skip` and its ID."
+        } else {
+            "Run the command of the step on its machine first."
+        };
+        // A recovery probes its nodes each time.
+        let monitor = self
+            .monitor
+            .monitor_of(&plan.cluster, step.group.as_deref());
+        if let Some(monitor) = monitor.filter(|_| plan.recovery.is_none()) {
+            monitor.poll(POLL_WAIT).await;
+        }
+        let facts = self.read_facts(plan).await?.ok_or_else(not_possible)?;
+        let own = facts.maintenance.as_ref().filter(|_| is_restart);
+        if let Some(own) = own
+            && let Some(what) = self
+                .maintenance
+                .contradiction(own, Sighting::against_restart)
+                .await
+        {
+            return Err(ControlError::WrongState { what, hint });
+        }
+        if let Some(what) = facts.contradiction(plan).await {
+            return Err(ControlError::WrongState { what, hint });
+        }
+        if is_restart {
+            let id = &own.ok_or_else(not_possible)?.id;
+            return self.maintenance.confirm_restart(operator, id).await;
+        }
+        facts.with(|evidence| plan::advance(plan, &Next::Finish(None), evidence, self.core.now()));
+        Ok(())
+    }
+
+    /// Returns the text of the step. The member of a skipped restart stays reserved until it is back.
+    async fn skip_step(&self, plan: &mut Plan) -> Result<String> {
+        let current = plan.current().filter(|(_, step)| step.can_be_skipped());
+        let (_, step) = current.ok_or_else(|| ControlError::WrongState {
+            what: "the current step of this plan cannot be skipped".to_owned(),
+            hint: "The later steps are not safe without it. Wait for it, carry it out, or cancel the plan.",
+        })?;
+        let (text, is_claimed) = (step.text.clone(), step.claimed);
+        let own = self
+            .read_facts(plan)
+            .await?
+            .and_then(|facts| facts.maintenance);
+        // Its command could stop this member while the plan stops the next one.
+        if is_claimed && own.is_none_or(|own| own.released_at.is_none()) {
+            return Err(ControlError::WrongState {
+                what: "a client carries out this step".to_owned(),
+                hint: "If its command no longer runs, pause the plan and resume it. Then skip the step.",
+            });
+        }
+        plan::skip(plan, self.core.now());
+        Ok(text)
     }
 
     pub(super) fn running(&self, plan: &Plan) -> Result<Arc<PlanRun>> {
@@ -295,6 +351,18 @@ impl Plans {
 
 fn position(plan: &Plan) -> usize {
     plan.current().map_or(plan.steps.len(), |(at, _)| at)
+}
+
+/// Returns `number` if it is that of the current step.
+fn require_step(plan: &Plan, number: usize, hint: &'static str) -> Result<usize> {
+    let current = position(plan) + 1;
+    if number == current {
+        return Ok(number);
+    }
+    Err(ControlError::WrongState {
+        what: format!("this plan is at step {current}, not {number}"),
+        hint,
+    })
 }
 
 pub(super) fn wrong_state(plan: &Plan) -> ControlError {

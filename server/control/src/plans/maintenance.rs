@@ -9,7 +9,7 @@ use std::{
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_audit_report::RecordedJob;
-use quorate_domain::maintenance;
+use quorate_domain::{maintenance, maintenance::Sighting};
 use quorate_model::{
     ClusterName, Maintenance, MaintenanceEnd, MaintenanceTarget, MemberId, Permission, Reservation,
     Verb,
@@ -128,7 +128,8 @@ impl Maintenances {
     /// Ends a waiting request at once, and a granted one when its members are back. Can be repeated.
     ///
     /// # Errors
-    /// `NotFound`, `NotAllowed`, `Invalid`, `WrongState` for a confirmation while its plan is open, `AuditUnavailable`, `Store`.
+    /// `NotFound`, `NotAllowed`, `Invalid`, `WrongState` for a confirmation while its plan is open or a member is
+    /// down, `AuditUnavailable`, `Store`.
     pub async fn end(
         &self,
         operator: &Operator,
@@ -144,28 +145,18 @@ impl Maintenances {
         self.require_permission(operator, &clusters, how.force, AuditAction::MaintenanceEnd)
             .await?;
         let plan = self.current(id).and_then(|maintenance| maintenance.plan);
-        let open_plan = |cluster: &ClusterName| {
-            Some(
-                self.monitor
-                    .clusters
-                    .get(cluster)?
-                    .state
-                    .read()
-                    .work
-                    .plan
-                    .clone()?
-                    .id,
-            )
+        let has_open_plan = |cluster: &&ClusterName| {
+            let monitor = self.monitor.clusters.get(cluster);
+            monitor
+                .zip(plan.as_deref())
+                .is_some_and(|(monitor, plan)| monitor.has_open_plan(plan))
         };
         request::validate_boot_id(how.boot_id.as_deref())?;
-        if let Some(cluster) = clusters
-            .iter()
-            .find(|cluster| plan.is_some() && plan == open_plan(cluster))
-        {
+        if let Some(cluster) = clusters.iter().find(has_open_plan) {
             if how.confirm && !how.force {
                 return Err(ControlError::WrongState {
                     what: "this maintenance is a step of a plan".to_owned(),
-                    hint: "Confirm the step of the plan, or cancel the plan first.",
+                    hint: "Confirm or skip the step of the plan, or cancel the plan first.",
                 });
             }
             // It reports that the command of the step has returned, so it needs the right to run that step.
@@ -177,6 +168,14 @@ impl Maintenances {
                     AuditAction::MaintenanceEnd,
                 )
                 .await?;
+        }
+        if let Some(open) = self.current(id).filter(|_| how.confirm && !how.force)
+            && let Some(what) = self.contradiction(&open, Sighting::against_return).await
+        {
+            return Err(ControlError::WrongState {
+                what,
+                hint: "Nothing was confirmed. Repeat this once the member runs. If it will not return, replace it.",
+            });
         }
         let service = self.clone();
         let caller = operator.clone();

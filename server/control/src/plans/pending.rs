@@ -1,5 +1,6 @@
 //! A plan that waits for approval: before its first step, or later if its approvals no longer meet the rules.
-//! They are bound to the list of steps, so an election does not void them; other members do.
+//! They are bound to the list of steps, so an election does not void them. Other members do, as do a new warning
+//! and the return or the failure of a member that leaves.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -239,9 +240,18 @@ impl Pending for PendingPlan<'_> {
             if view.leader.member.is_some() && has_other_members(plan, &view) {
                 moved.push("The members have changed since the plan was requested.".to_owned());
             }
+            // The picture of a plan for many groups shows only one of them.
+            if plan.recovery.is_none() && group == plan.group.as_deref() {
+                if view.leader.member.is_some() {
+                    moved.extend(plan::moved_members(plan, &view));
+                }
+                if let Ok(now) = plans.propose(&monitor, view, &plan.goal).await {
+                    moved.extend(plan::new_warnings(&plan.checks, &now.checks));
+                }
+            }
         }
         if plan.recovery.is_some() {
-            moved.extend(plans.new_refusals(plan).await?);
+            moved.extend(plans.new_objections(plan).await?);
             moved.extend(plans.unannounced_endings(plan));
         }
         Ok(moved)

@@ -1,10 +1,11 @@
 //! Reads a cluster and its groups, and asks the planner for the steps that reach a goal.
 
-use std::sync::Arc;
+use std::{collections::VecDeque, sync::Arc};
 
 use futures::{StreamExt as _, stream};
+use parking_lot::Mutex;
 use quorate_domain::{plan, plan::Subject};
-use quorate_model::{ClusterView, Goal, Plan, Task};
+use quorate_model::{Check, ClusterView, Goal, Plan, Task};
 
 use super::{
     Plans,
@@ -16,6 +17,40 @@ use crate::{ControlError, Operator, Result, changes::actions::request, monitor::
 const MAX_NEW_MEMBERS: usize = 32;
 /// Each group of a plan is polled for its preview, and has about five steps.
 pub(super) const MAX_GROUPS: usize = 1_000;
+
+/// For how many previews the warnings are kept.
+const REMEMBERED_PREVIEWS: usize = 64;
+
+/// The warnings of the latest previews, by their digests. A digest shows only that the warnings differ, and one
+/// that is gone is no reason to review a plan again. Without an entry, it is.
+#[derive(Default)]
+pub(super) struct ShownWarnings(Mutex<VecDeque<(String, Vec<Check>)>>);
+
+impl ShownWarnings {
+    /// Completes the digest of a preview.
+    fn show(&self, preview: Plan) -> Plan {
+        let shown = preview.checks.clone();
+        let preview = plan::with_review(preview, &shown);
+        if !shown.is_empty() {
+            let mut latest = self.0.lock();
+            latest.retain(|(digest, _)| *digest != preview.digest);
+            latest.push_front((preview.digest.clone(), shown));
+            latest.truncate(REMEMBERED_PREVIEWS);
+        }
+        preview
+    }
+
+    /// Completes the digest of a plan that was made again. It is `previewed` if that preview still covers the plan.
+    pub(super) fn recognize(&self, now: Plan, previewed: Option<&str>) -> Plan {
+        let latest = self.0.lock();
+        let earlier = latest.iter().find(|(digest, shown)| {
+            Some(digest.as_str()) == previewed && plan::new_warnings(shown, &now.checks).is_empty()
+        });
+        let shown = earlier.map_or(&now.checks, |(_, shown)| shown).clone();
+        drop(latest);
+        plan::with_review(now, &shown)
+    }
+}
 
 impl Plans {
     /// All steps that reach `goal`, based on a fresh poll. Changes nothing.
@@ -48,7 +83,7 @@ impl Plans {
             .approvals
             .preview(operator, &plan.cluster, &plan::verbs(&plan))
             .await?;
-        Ok(plan)
+        Ok(self.previews.show(plan))
     }
 
     pub(super) async fn propose(

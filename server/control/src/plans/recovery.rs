@@ -5,7 +5,12 @@ use std::{io, path::Path, time::Duration};
 
 use futures::{Stream, future::join_all};
 use quorate_audit_log::Draft;
-use quorate_domain::{plan::full_entry, recovery, recovery::RecoverySituation, text};
+use quorate_domain::{
+    plan::{full_entry, new_warnings},
+    recovery,
+    recovery::RecoverySituation,
+    text,
+};
 use quorate_model::{
     Check, ClusterView, Goal, Level, Maintenance, MaintenanceEnd, NodeProbe, Plan, PlanState,
     ReasonCode, RecoveryOptions, RecoveryStep, RestorableSnapshot, Task, Timestamp,
@@ -79,6 +84,18 @@ pub(crate) fn in_situation<T>(
             has_server: true,
             now,
         })
+    })
+}
+
+/// Whether a recovery has warned that it ends this maintenance. The warnings of a plan that was stored with
+/// version 1 have no subject, and were about each maintenance that `is_older` than the plan.
+fn announces_end(checks: &[Check], maintenance: &str, is_older: bool) -> bool {
+    checks.iter().any(|check| {
+        check.code == ReasonCode::InMaintenance
+            && check
+                .subject
+                .as_deref()
+                .map_or(is_older, |id| id == maintenance)
     })
 }
 
@@ -218,9 +235,9 @@ impl Plans {
         Ok(plan)
     }
 
-    /// Why a recovery that has waited for approval would not be accepted now. Its executor does not repeat
-    /// these checks, because its own steps stop and seal members.
-    pub(super) async fn new_refusals(&self, requested: &Plan) -> Result<Vec<String>> {
+    /// Why a recovery that has waited for approval would not be accepted now, and its new warnings. Its executor
+    /// does not repeat these checks, because its own steps stop and seal members.
+    pub(super) async fn new_objections(&self, requested: &Plan) -> Result<Vec<String>> {
         let Some(monitor) = self
             .monitor
             .monitor_of(&requested.cluster, requested.group.as_deref())
@@ -245,6 +262,7 @@ impl Plans {
             Ok(plan) => plan.checks,
             Err(checks) => checks,
         };
+        let warnings = new_warnings(&requested.checks, &checks);
         let mut refusals: Vec<String> = checks
             .into_iter()
             .filter(|check| check.level == Level::Refuse)
@@ -253,6 +271,7 @@ impl Plans {
         if has_healed && refusals.is_empty() {
             refusals.push("The cluster has a leader again.".to_owned());
         }
+        refusals.extend(warnings);
         Ok(refusals)
     }
 
@@ -262,20 +281,16 @@ impl Plans {
         for other in self.all_open() {
             if other.has_started() && other.recovery.is_none() && super::overlaps(&other, recovery)
             {
-                warnings.push(Check::new(
-                    Level::Warn,
-                    ReasonCode::PlanRunning,
-                    text::cancels_plan(&other.title),
-                ));
+                let text = text::cancels_plan(&other.title);
+                warnings
+                    .push(Check::new(Level::Warn, ReasonCode::PlanRunning, text).about(&other.id));
             }
         }
         for maintenance in self.maintenance_ended_by(recovery) {
             if maintenance.is_granted() {
-                warnings.push(Check::new(
-                    Level::Warn,
-                    ReasonCode::InMaintenance,
-                    text::ends_maintenance(&maintenance.title, &maintenance.id),
-                ));
+                let text = text::ends_maintenance(&maintenance.title, &maintenance.id);
+                let warning = Check::new(Level::Warn, ReasonCode::InMaintenance, text);
+                warnings.push(warning.about(&maintenance.id));
             }
         }
         warnings
@@ -283,11 +298,7 @@ impl Plans {
 
     /// The work that has begun since the recovery was requested. No approver has agreed to end it.
     pub(super) fn unannounced_endings(&self, recovery: &Plan) -> Vec<String> {
-        self.endings(recovery)
-            .into_iter()
-            .filter(|warning| !recovery.checks.contains(warning))
-            .map(|warning| format!("New warning: {}", warning.text))
-            .collect()
+        new_warnings(&recovery.checks, &self.endings(recovery))
     }
 
     /// That of a host also protects other clusters, and that of a program its other groups, so these stay.
@@ -340,11 +351,10 @@ impl Plans {
     ) -> Result<()> {
         for maintenance in self.maintenance_ended_by(recovery) {
             // Nobody has agreed to end one that was granted during a pause.
-            let is_announced = recovery
-                .checks
-                .iter()
-                .any(|check| check.text.contains(&maintenance.id));
-            if is_announced || !maintenance.is_granted() {
+            let is_older = maintenance.granted_at <= recovery.created_at;
+            if !maintenance.is_granted()
+                || announces_end(&recovery.checks, &maintenance.id, is_older)
+            {
                 self.maintenance
                     .release(Some(operator), &maintenance.id, MaintenanceEnd::FORCE)
                     .await?;
@@ -412,5 +422,26 @@ impl Plans {
             .into_iter()
             .filter_map(|plan| Some((plan.cluster, plan.recovery?.source)));
         self.snapshots.remove_staged(&sources.collect::<Vec<_>>());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn maintenance_is_announced_by_a_field_and_not_by_a_sentence() {
+        let warning = |code| Check::new(Level::Warn, code, "About m-1 and m-2.".to_owned());
+        let own = [warning(ReasonCode::InMaintenance).about("m-1")];
+        assert!(announces_end(&own, "m-1", false));
+        assert!(!announces_end(&own, "m-2", true));
+        assert!(!announces_end(
+            &[warning(ReasonCode::OpenIssue)],
+            "m-1",
+            true
+        ));
+        let without_subject = [warning(ReasonCode::InMaintenance)];
+        assert!(announces_end(&without_subject, "m-1", true));
+        assert!(!announces_end(&without_subject, "m-1", false));
     }
 }

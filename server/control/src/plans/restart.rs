@@ -3,8 +3,8 @@
 
 use quorate_domain::{plan::Next, text};
 use quorate_model::{
-    Check, Expect, Level, Maintenance, MaintenanceTarget, Plan, ReasonCode, StopPreview, Task,
-    WaitReason,
+    Check, Expect, Level, Maintenance, MaintenanceEnd, MaintenanceTarget, Plan, ReasonCode,
+    StopPreview, Task, WaitReason,
 };
 
 use super::Plans;
@@ -66,6 +66,14 @@ impl Plans {
         operator: &Operator,
     ) -> Result<Next> {
         match (plan.current().map(|(_, step)| &step.task), &next) {
+            // Only after the skip is saved: the executor would take this for a confirmed restart.
+            (Some(Task::AwaitReturn), _)
+                if plan.follows_skipped_step() && own.unproven().is_some() =>
+            {
+                self.maintenance
+                    .release(None, &own.id, MaintenanceEnd::CONFIRM)
+                    .await?
+            }
             (Some(Task::AwaitReturn), _) if own.released_at.is_none() => {
                 self.maintenance.finish_step(&own.id).await?
             }

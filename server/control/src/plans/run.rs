@@ -53,6 +53,16 @@ impl StepFacts {
         }
     }
 
+    /// What the cluster shows against a confirmation of the current step.
+    pub(super) async fn contradiction(&self, plan: &Plan) -> Option<String> {
+        let client = &self.monitor.client;
+        let port = match plan::awaited_address(plan).filter(|_| !self.is_listening) {
+            Some(address) => client.port_state(address, CONNECT_WITHIN).await,
+            None => None,
+        };
+        self.with(|evidence| plan::contradiction(plan, evidence, port))
+    }
+
     pub(super) fn with<T>(&self, decide: impl FnOnce(&StepEvidence<'_>) -> T) -> T {
         self.monitor.with_group_table(|group_table| {
             decide(&StepEvidence {
@@ -215,23 +225,9 @@ impl Plans {
             Some(id) => Some(describe(self.changes.find(id).await?)),
             None => None,
         };
-        let is_listening = match &step.task {
-            Task::StartNode { address } => {
-                monitor.client.is_listening(address, CONNECT_WITHIN).await
-            }
-            Task::Recover {
-                step: RecoveryStep::Reach,
-                ..
-            } => {
-                let member = plan
-                    .recovery
-                    .iter()
-                    .flat_map(|recovery| &recovery.members)
-                    .find(|member| Some(&member.id) == step.member_id.as_ref());
-                let address = member.map_or("", |member| &member.address);
-                monitor.client.is_listening(address, CONNECT_WITHIN).await
-            }
-            _ => false,
+        let is_listening = match plan::awaited_address(plan) {
+            Some(address) => monitor.client.is_listening(address, CONNECT_WITHIN).await,
+            None => false,
         };
         let probes = super::recovery::probes(plan, &monitor).await;
         let has_upload = plan

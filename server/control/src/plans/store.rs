@@ -186,7 +186,7 @@ impl WorkTable {
     }
 }
 
-/// A plan as it is stored: `{"version": 1, "data": …, "checksum": …}`.
+/// A plan as it is stored: `{"version": …, "data": …, "checksum": …}`.
 fn with_checksum(plan: &Plan) -> serde_json::Result<String> {
     let mut stored: Map<String, Value> =
         serde_json::from_str(&Document::<Database>::encode(plan)?)?;

@@ -124,12 +124,16 @@ impl Plans {
         monitor.poll(POLL_WAIT).await;
         let view = monitor.view(self.core.now());
         let seen = audited_state(&view, &[]);
-        let mut plan = match self.check(&monitor, view, &request).await {
+        let mut plan = match self.check(&operator, &monitor, view, &request).await {
             Ok(plan) => plan,
             Err(error) => return Err(self.refused(&operator, &cluster, error).await),
         };
         self.require_permissions(&operator, &plan).await?;
-        self.check_reboots(&operator, &mut plan).await?;
+        if let Some(run) = &proposal
+            && let Err(error) = self.review_proposal(run, &plan).await
+        {
+            return Err(self.refused(&operator, &cluster, error).await);
+        }
         // A proof is for the steps that its page has shown.
         request.digest = Some(plan.digest.clone());
         let protected_action = ProtectedAction::Plan {
@@ -271,8 +275,22 @@ impl Plans {
         Ok(())
     }
 
+    /// Refuses if `now` has warnings that its proposal lacks. The proposal has them from then on.
+    async fn review_proposal(&self, run: &PlanRun, now: &Plan) -> Result<()> {
+        let _unchanged = run.requester.lock().await;
+        let mut proposed = run.plan();
+        let moved = plan::new_warnings(&proposed.checks, &now.checks);
+        if moved.is_empty() || proposed.state != PlanState::Proposed {
+            return Ok(());
+        }
+        proposed.checks.clone_from(&now.checks);
+        self.show(run, proposed);
+        Err(ControlError::Moved { moved })
+    }
+
     async fn check(
         &self,
+        operator: &Operator,
         monitor: &Arc<ClusterMonitor>,
         view: ClusterView,
         request: &PlanRequest,
@@ -283,11 +301,14 @@ impl Plans {
         {
             return moved(text::moved_membership(previewed, now.as_str()));
         }
-        let plan = self.propose(monitor, view, &request.goal).await?;
+        let mut plan = self.propose(monitor, view, &request.goal).await?;
+        self.check_reboots(operator, &mut plan).await?;
+        let plan = self.previews.recognize(plan, request.digest.as_deref());
         match &request.digest {
-            Some(previewed) if *previewed != plan.digest => {
-                moved("The members or the steps are no longer those of the preview.".to_owned())
-            }
+            Some(previewed) if *previewed != plan.digest => moved(
+                "The members, the steps or the warnings are no longer those of the preview."
+                    .to_owned(),
+            ),
             // The preview of a recovery is also the runbook for a cluster that needs none.
             _ if plan.checks.iter().any(|check| check.level == Level::Refuse) => {
                 Err(ControlError::Refused {

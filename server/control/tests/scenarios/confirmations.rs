@@ -201,3 +201,62 @@ async fn cancelled_plan_has_no_advice_for_a_removal_that_did_not_happen() {
         .await;
     assert_eq!(cancelled.unwrap().notes, [""; 0]);
 }
+
+#[tokio::test]
+async fn upgrade_goes_on_after_a_skipped_restart_and_says_so() {
+    let cluster = SimulatedCluster::healthy(3, 0);
+    for (member, _) in cluster.members() {
+        cluster.set_version(&member, "1.0");
+    }
+    let fixture = plans::with_account(Fixture::of(cluster).await).await;
+    let plan = submit(&fixture, &Goal::restart(Some("1.1".to_owned()))).await;
+    let waiting = wait_for_state(&fixture, &plan, PlanState::Waiting).await;
+    let (at, step) = waiting.current().unwrap();
+    let plans = &fixture.control.plans;
+    let reason = because("it is replaced tomorrow");
+    plans
+        .skip(&fixture.ada, &plan.id, None, &reason)
+        .await
+        .unwrap();
+    let ended = plans::complete(&fixture, &plan).await;
+    assert!(ended.steps[at].is_skipped);
+    let sentence = format!("was skipped: {}.", step.text);
+    assert!(ended.outcome.unwrap().contains(&sentence));
+    let entries = fixture.entries().await;
+    let entry = entries
+        .iter()
+        .find(|entry| entry.action == "plan_step_skipped")
+        .unwrap();
+    assert!(
+        entry.text.contains(&sentence) && entry.actor.name == "ada",
+        "{entry:?}"
+    );
+}
+
+#[tokio::test]
+async fn skipping_never_lets_a_second_voter_stop() {
+    let fixture = plans::fixture(3, 0).await;
+    let (plans, ada) = (&fixture.control.plans, &fixture.ada);
+    let plan = submit(&fixture, &Goal::restart(None)).await;
+    let id = wait_for_state(&fixture, &plan, PlanState::Waiting).await.id;
+    let decision = Decision::default();
+    let assert_refused = async |words: &str| {
+        let refused = plans.skip(ada, &id, None, &decision).await;
+        let is_explained =
+            matches!(&refused, Err(ControlError::WrongState { what, .. }) if what.contains(words));
+        assert!(is_explained, "{refused:?}");
+    };
+    plans
+        .claim(ada, &id, Default::default(), &decision)
+        .await
+        .unwrap();
+    assert_refused("a client carries out").await;
+    plans.pause(ada, &id, &decision).await.unwrap();
+    plans.resume(ada, &id, &decision).await.unwrap();
+
+    kill(&fixture, "n2").await;
+    let skipped = plans.skip(ada, &id, None, &decision).await.unwrap();
+    assert_eq!(skipped.current().unwrap().1.task, Task::AwaitReturn);
+    assert_refused("cannot be skipped").await;
+    assert!(fixture.control.maintenance.open(ada)[0].is_granted());
+}

@@ -286,7 +286,7 @@ async fn forced_end_is_no_return() {
     fixture
         .control
         .plans
-        .confirm(&fixture.ada, &plan.id, Some(2), &Decision::default())
+        .skip(&fixture.ada, &plan.id, Some(2), &Decision::default())
         .await
         .unwrap();
     end_at_once(&fixture, &fixture.control.maintenance.open(&fixture.ada)[0]).await;

@@ -22,6 +22,7 @@ mod audit_retention;
 mod audit_signed;
 mod change_requests;
 mod changes;
+mod confirmations;
 mod fixture;
 mod host_outages;
 mod hosts;

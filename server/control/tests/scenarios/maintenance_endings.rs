@@ -74,6 +74,7 @@ async fn confirmation_replaces_proof_of_restart() {
     end(&fixture, &maintenance, how).await;
     let ended = wait_for_state(&fixture, &maintenance, MaintenanceState::Ended).await;
     assert_eq!(ended.members[0].restart, Some(RestartProof::Confirmation));
+    assert!(ended.outcome.unwrap().contains("has not restarted"));
 }
 
 #[tokio::test]

@@ -272,6 +272,7 @@ async fn commands_reject_another_digest() {
     let mut answers = vec![
         plans.claim(ada, &id, Default::default(), &wrong).await,
         plans.confirm(ada, &id, None, &wrong).await,
+        plans.skip(ada, &id, None, &wrong).await,
         plans.pause(ada, &id, &wrong).await,
         plans.cancel(ada, &id, &wrong).await,
     ];

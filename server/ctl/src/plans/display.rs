@@ -35,7 +35,7 @@ pub fn step_text(step: &PlanStepResponse) -> String {
 
 pub fn is_skipped_snapshot(step: &PlanStepResponse) -> bool {
     let task = step.task.known();
-    task.is_some_and(|task| task.is_skipped(step.state, &step.detail))
+    task.is_some_and(|task| task.is_unsaved(step.state, &step.detail))
 }
 
 /// `step 2 of 5: …`, for the position 1.
@@ -76,7 +76,7 @@ fn print_how_to_start(plan: &PlanResponse) {
 /// Prints the outline of a plan, with the state of each step.
 pub fn print_steps(plan: &PlanResponse) {
     Outline::of_plan(plan, |step| {
-        if is_skipped_snapshot(step) {
+        if step.skipped == Some(true) || is_skipped_snapshot(step) {
             format!("[skipped] {}", step_text(step))
         } else {
             format!("[{}] {}", cell(&step.state), step_text(step))
@@ -102,7 +102,7 @@ pub fn print_details(plan: &PlanResponse) {
 pub fn print_manual_step(plan: &PlanResponse, step: &PlanStepResponse) {
     print_instructions(step);
     if step.needs_confirmation {
-        output::print(format!("Then run: {}", confirm_command(plan)));
+        output::print(format!("Then run: {}", step_command("confirm", plan)));
     }
 }
 
@@ -125,9 +125,9 @@ fn print_instructions(step: &PlanStepResponse) {
 }
 
 /// Valid only for the current step, however late it is run.
-pub fn confirm_command(plan: &PlanResponse) -> String {
+pub fn step_command(verb: &str, plan: &PlanResponse) -> String {
     let number = plan.current().map_or(0, |(position, _)| position + 1);
-    format!("quorate ctl plan confirm {} --step {number}", plan.id)
+    format!("quorate ctl plan {verb} {} --step {number}", plan.id)
 }
 
 /// Prints the state of the cluster, the remedies that lose nothing, and the sources.

@@ -21,8 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     display::{
-        confirm_command, is_skipped_snapshot, print_manual_step, print_state_after,
-        print_step_heading,
+        is_skipped_snapshot, print_manual_step, print_state_after, print_step_heading, step_command,
     },
     unknown,
 };
@@ -245,7 +244,11 @@ pub async fn explain_missing_proof(
         output::print_error(format!(
             "quorate: waiting for the proof of the {}; if Quorate has missed it, run: {}",
             cell(&plan.expected()),
-            confirm_command(plan)
+            step_command("confirm", plan)
+        ));
+        output::print_error(format!(
+            "quorate: if none is pending, and you want to go on without it, run: {}",
+            step_command("skip", plan)
         ));
     }
     Ok(())

@@ -12,7 +12,10 @@ use quorate_app::{
     live::split_group_name,
     session::Visitor,
     words::{
-        cluster::POLICY_NOT_CHANGED, plans::NOT_STARTED, recovery::NOT_CONFIRMED,
+        cluster::POLICY_NOT_CHANGED,
+        maintenance::NOT_ENDED,
+        plans::{NOT_SKIPPED, NOT_STARTED},
+        recovery::NOT_CONFIRMED,
         snapshots as words,
     },
 };
@@ -46,6 +49,7 @@ enum PlanButton {
     Resume,
     Cancel,
     Confirm,
+    Skip,
     /// Confirms the proposal of a policy.
     Start,
     Approve,
@@ -78,11 +82,13 @@ pub async fn decide_plan(
                 .confirm(&operator, &id, Some(form.step), &decision)
                 .await
         }
+        PlanButton::Skip => plans.skip(&operator, &id, Some(form.step), &decision).await,
         PlanButton::Approve => plans.approve(&operator, &id, &decision).await,
         PlanButton::Deny => plans.deny(&operator, &id, &decision).await,
     };
     let title = match form.decision {
         PlanButton::Confirm => Some(NOT_CONFIRMED),
+        PlanButton::Skip => Some(NOT_SKIPPED),
         PlanButton::Start => Some(NOT_STARTED),
         _ => None,
     };
@@ -120,6 +126,7 @@ pub async fn end_maintenance(
     State(console): State<Console>,
     Extension(Visitor(visitor)): Extension<Visitor>,
     Path(id): Path<String>,
+    headers: HeaderMap,
     form: Result<Form<EndForm>, FormRejection>,
 ) -> Result<Response, HttpError> {
     let operator = visitor.ok_or_else(HttpError::not_signed_in)?;
@@ -141,6 +148,9 @@ pub async fn end_maintenance(
     let ended = console.control.maintenance.end(&operator, &id, end).await;
     Ok(match ended {
         Ok(_) => see_other(&console, &page),
+        Err(error @ ControlError::WrongState { .. }) => {
+            failure(&console, &headers, NOT_ENDED, error, &page)
+        }
         Err(error) => action_failed(&console, &page, &error),
     })
 }

@@ -5,7 +5,7 @@ use std::io;
 use futures::TryStreamExt as _;
 use quorate_api::endpoints::{
     ApprovePlan, CancelPlan, ClaimPlan, ConfirmPlan, DenyPlan, GetPlan, GetRecoveryOptions,
-    ListPlans, PausePlan, ReportTask, ResumePlan, SubmitPlan, UploadSnapshot,
+    ListPlans, PausePlan, ReportTask, ResumePlan, SkipPlanStep, SubmitPlan, UploadSnapshot,
 };
 use quorate_control::Decision;
 use quorate_model::{PlanRequest, StepClaim, TaskReport};
@@ -111,6 +111,21 @@ pub(super) async fn confirm(mut call: RestCall<ConfirmPlan>) -> RestResult<Confi
             .await
     };
     Ok(json(uninterrupted(confirm).await?))
+}
+
+pub(super) async fn skip(mut call: RestCall<SkipPlanStep>) -> RestResult<SkipPlanStep> {
+    let body = call.body().await?;
+    let decision = Decision {
+        reason: body.reason.unwrap_or_default(),
+        digest: body.digest,
+    };
+    let skip = async move {
+        let plans = &call.console.control.plans;
+        plans
+            .skip(&call.operator, &call.path.id, body.step, &decision)
+            .await
+    };
+    Ok(json(uninterrupted(skip).await?))
 }
 
 pub(super) async fn claim(mut call: RestCall<ClaimPlan>) -> RestResult<ClaimPlan> {

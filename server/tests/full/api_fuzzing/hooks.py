@@ -30,7 +30,7 @@ REFUSALS = {
     "/changes/{id}/cancel": {"invalid"},
     **{
         f"/plans/{{id}}/{verb}": {"invalid", "refused"}
-        for verb in ("pause", "resume", "cancel", "confirm", "claim", "approve", "deny")
+        for verb in ("pause", "resume", "cancel", "confirm", "skip", "claim", "approve", "deny")
     },
     # Hosts and paths must be valid, and the unit must be the one that is configured for the cluster.
     "/clusters/{name}/installations": {"invalid"},

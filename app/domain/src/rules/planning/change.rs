@@ -4,6 +4,8 @@
 //! Only the cluster's own configuration, reported while a leader is agreed, proves the result. An
 //! accepted request does not.
 
+use std::collections::BTreeSet;
+
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorate_model::{
     Action, Check, ClusterView, Expectation, IssueCode, LeaderStatus, Level, MemberId, MemberState,
@@ -22,7 +24,7 @@ use crate::{
 #[must_use]
 pub fn preview(view: &ClusterView, action: &Action) -> Preview {
     let checks = preflight::check(view, action);
-    let basis = PreviewBasis::of(view, &checks).on(action);
+    let basis = PreviewBasis::of(view, action, &checks);
     let may_choose = preflight::can_choose_leader(view);
     Preview {
         action: action.clone(),
@@ -48,6 +50,14 @@ fn notes(view: &ClusterView, action: &Action, may_choose: bool) -> Vec<String> {
         .and_then(|capability| capability.note.clone());
     notes.extend(particular.filter(|note| !notes.contains(note)));
     notes
+}
+
+/// What to do if the change is sent and does not succeed.
+#[must_use]
+pub fn notes_if_unfinished(view: &ClusterView, action: &Action) -> Vec<String> {
+    let may_join_later = matches!(action, Action::AddLearner { .. })
+        && view.kind.membership_rules().join.may_need_unseal();
+    Vec::from_iter(may_join_later.then(text::unfinished_join))
 }
 
 fn steps(view: &ClusterView, action: &Action) -> Vec<StepText> {
@@ -170,6 +180,41 @@ fn new_member(address: &str, id: Option<&MemberId>) -> PictureMember {
 /// The prefix of every fingerprint in this format.
 const FINGERPRINT: &str = "q1.";
 
+/// How the member of a change is doing. It leaves out what varies in a healthy cluster, such as the lag.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TargetState {
+    Works,
+    /// Its process runs, but does not take part.
+    Runs,
+    Down,
+}
+
+impl TargetState {
+    #[must_use]
+    pub const fn of(state: MemberState) -> Self {
+        match state {
+            MemberState::InStep | MemberState::CatchingUp | MemberState::Starting => Self::Works,
+            MemberState::NotReplicating
+            | MemberState::NoLeader
+            | MemberState::NotStarted
+            | MemberState::Sealed => Self::Runs,
+            MemberState::Unreachable
+            | MemberState::Unconfirmed
+            | MemberState::Removed
+            | MemberState::Unknown => Self::Down,
+        }
+    }
+
+    const fn words(self) -> &'static str {
+        match self {
+            Self::Works => "takes part",
+            Self::Runs => "runs without taking part",
+            Self::Down => "does not respond",
+        }
+    }
+}
+
 /// The state that an operator's decision was based on. It travels as an opaque `fingerprint`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PreviewBasis {
@@ -181,21 +226,26 @@ pub struct PreviewBasis {
     pub verdict: Verdict,
     /// Warnings and refusals in the preview.
     pub reasons: Vec<ReasonCode>,
+    /// What they are about, where one code can stand for several: see [`Check::subject`].
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub subjects: BTreeSet<(ReasonCode, String)>,
+    /// Of the member that the change is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target: Option<TargetState>,
 }
 
 impl PreviewBasis {
     #[must_use]
-    pub fn of(view: &ClusterView, checks: &[Check]) -> Self {
-        let mut reasons: Vec<ReasonCode> = checks
+    pub fn of(view: &ClusterView, action: &Action, checks: &[Check]) -> Self {
+        let against = checks
             .iter()
             // A trend comes and goes by itself, so it must not invalidate a preview.
-            .filter(|check| check.level > Level::Allow && check.code != ReasonCode::LagGrowing)
-            .map(|check| check.code)
-            .collect();
-        reasons.sort();
-        reasons.dedup();
+            .filter(|check| check.level > Level::Allow && check.code != ReasonCode::LagGrowing);
+        let reasons: BTreeSet<ReasonCode> = against.clone().map(|check| check.code).collect();
+        let subjects = against.filter_map(|check| Some((check.code, check.subject.clone()?)));
+        let target = action.member().and_then(|id| view.member(id));
         Self {
-            action: None,
+            action: Some(action.clone()),
             revision: view
                 .revision
                 .clone()
@@ -203,17 +253,16 @@ impl PreviewBasis {
             leader: view.leader.member.clone(),
             term: view.leader.term,
             verdict: view.verdict,
-            reasons,
+            reasons: reasons.into_iter().collect(),
+            subjects: subjects.collect(),
+            target: target.map(|member| TargetState::of(member.state)),
         }
     }
 
-    /// Binds the state to one change: only the previewed change may run on it.
-    #[must_use]
-    pub fn on(self, action: &Action) -> Self {
-        Self {
-            action: Some(action.clone()),
-            ..self
-        }
+    /// Whether `now` has this reason for a subject that was not shown. A reason without subjects stands for all.
+    fn has_other_subject(&self, now: &Self, code: ReasonCode) -> bool {
+        let mut added = now.subjects.difference(&self.subjects);
+        self.subjects.iter().any(|(shown, _)| *shown == code) && added.any(|(new, _)| *new == code)
     }
 
     /// Text form: `q1.` and URL-safe characters only.
@@ -251,11 +300,15 @@ impl PreviewBasis {
         if now.verdict > self.verdict {
             moved.push(text::moved_verdict(self.verdict, now.verdict));
         }
+        // Also for the better: who removes a dead member has not agreed to remove a healthy one.
+        if let Some((was, is)) = self.target.zip(now.target).filter(|(was, is)| was != is) {
+            moved.push(text::moved_target(was.words(), is.words()));
+        }
         let new: Vec<ReasonCode> = now
             .reasons
             .iter()
-            .filter(|code| !self.reasons.contains(code))
             .copied()
+            .filter(|code| !self.reasons.contains(code) || self.has_other_subject(now, *code))
             .collect();
         if !new.is_empty() {
             moved.push(text::moved_reasons(&new));

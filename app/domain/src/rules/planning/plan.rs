@@ -19,6 +19,7 @@ use crate::{
 };
 
 mod comparison;
+mod confirmation;
 mod draft;
 mod evidence;
 mod executor;
@@ -28,17 +29,20 @@ mod pods;
 mod progress;
 pub mod recovery;
 mod reshape;
+mod review;
 mod rolling;
 mod task_digest;
 pub(crate) mod tasks;
 mod way_out;
 
 pub use comparison::has_other_members;
+pub use confirmation::{awaited_address, contradiction};
 use draft::Draft;
 pub use evidence::{StepChange, StepEvidence};
-pub use executor::{Next, Work, contradiction, next, within_time};
+pub use executor::{Next, Work, next, within_time};
 pub use machines::full_entry;
-pub use progress::{advance, end, resume, stop_outcome, summary};
+pub use progress::{advance, end, resume, skip, stop_outcome, summary};
+pub use review::{moved_members, new_warnings, with_review};
 pub use task_digest::task_digest;
 use task_digest::with_digest;
 

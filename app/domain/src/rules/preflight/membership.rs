@@ -436,7 +436,8 @@ impl Checks<'_> {
             .iter()
             .filter(|member| member.votes() && member.maintenance.is_some());
         for member in reserved.filter(|member| gone != Some(&member.id)) {
-            self.push(
+            self.push_about(
+                member.id.as_str(),
                 level,
                 ReasonCode::InMaintenance,
                 text::counts_as_stopped(member.label()),
@@ -445,7 +446,8 @@ impl Checks<'_> {
         let others = projected_quorum::non_replicating_voters(view);
         for member in others.filter(|member| gone != Some(&member.id)) {
             let text = text::not_replicating(member.label(), &why_not_replicating(view, member));
-            self.push(level, ReasonCode::MemberNotReplicating, text);
+            let code = ReasonCode::MemberNotReplicating;
+            self.push_about(member.id.as_str(), level, code, text);
         }
     }
 }

@@ -265,7 +265,9 @@ impl Checks<'_> {
             let level = level_for(view, restriction, verb, subject);
             if level > Allow && !is_repeated {
                 let text = text::restricted(view.kind, hazard, verb, &issue.text);
-                self.push(level, reason(hazard), text);
+                let member = issue.member.as_ref().map_or("", MemberId::as_str);
+                let about = format!("{}:{member}", issue.code.as_str());
+                self.push_about(&about, level, reason(hazard), text);
             }
         }
     }

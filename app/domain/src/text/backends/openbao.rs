@@ -9,7 +9,7 @@ use quorate_model::{
 use super::CommandEndpoint;
 use crate::text::{
     Platform, RecoveryFacts, Reported,
-    changes::{removed, start_before_adding},
+    changes::{removed, start_before_adding, unfinished_join},
     quoted,
 };
 
@@ -52,7 +52,7 @@ impl super::BackendTexts for Openbao {
             Action::AddLearner { address, .. } => Some(vec![
                 start_before_adding(address),
                 "With a Shamir seal, the new node joins only after you unseal it at its own address. Do that only while this change asks for it.".to_owned(),
-                "If the change ends before the node has joined, do not unseal it: it would join without checks. Restart it and add it again.".to_owned(),
+                unfinished_join(),
                 "A node with retry_join becomes a voter, unless it also has retry_join_as_non_voter.".to_owned(),
             ]),
             Action::Remove { member } => Some(removed(view, member, "")),

@@ -477,7 +477,7 @@ fn unit_that_is_stopped_or_empty_needs_a_confirmation() {
             assert_eq!(run.poll(), Next::Wait(WaitReason::Person), "{step:?}");
             let evidence = evidence(&scene, &run.probes);
             assert_eq!(
-                plan::contradiction(&run.plan, &evidence).is_some(),
+                plan::contradiction(&run.plan, &evidence, None).is_some(),
                 is_contradicted,
                 "{step:?}"
             );

@@ -196,7 +196,7 @@ impl ChangeRequest {
         let mut moved = Vec::new();
         if let Some(text) = &self.request.fingerprint {
             let previewed = PreviewBasis::parse(text).ok_or_else(bad_fingerprint)?;
-            moved = previewed.moved(&PreviewBasis::of(view, checks));
+            moved = previewed.moved(&PreviewBasis::of(view, &self.action, checks));
         }
         if let (Some(previewed), Some(now)) = (&self.request.revision, &view.revision)
             && previewed != now.as_str()
@@ -322,6 +322,7 @@ impl ChangeRequest {
             level: Level::Refuse,
             axis: Axis::Availability,
             text: "Another change is running on this cluster.".to_owned(),
+            subject: None,
         }];
         let error = ControlError::Refused {
             checks: checks.clone(),
@@ -383,6 +384,7 @@ impl ChangeRequest {
             seen: None,
             prepared: change::prepare(view, &self.action),
             notes: preview.notes,
+            notes_if_unfinished: change::notes_if_unfinished(view, &self.action),
             intent_seq: None,
             outcome_seq: None,
             snapshot: None,

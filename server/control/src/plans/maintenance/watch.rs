@@ -210,6 +210,8 @@ impl Maintenances {
             maintenance.is_back = true;
             let outcome = if is_abandoned {
                 "The pod was not seen to restart, and its members replicate."
+            } else if lacks_restart(&maintenance) {
+                "The members are back. At least one of them has not restarted."
             } else {
                 "The members are back."
             };
@@ -240,6 +242,24 @@ impl Maintenances {
         for (member, sighting) in open.members.iter_mut().zip(sightings) {
             maintenance::begin_proof(member, sighting);
         }
+    }
+
+    /// The first objection that `against` finds in what the named members report now. The others may belong to
+    /// clusters that the caller does not see.
+    pub(in crate::plans) async fn contradiction(
+        &self,
+        open: &Maintenance,
+        against: fn(&Sighting, &MaintainedMember) -> Option<String>,
+    ) -> Option<String> {
+        if !open.is_granted() || open.request.expect == Expect::Nothing {
+            return None;
+        }
+        let sightings = self.read_processes(open).await;
+        open.members
+            .iter()
+            .zip(&sightings)
+            .filter(|(member, _)| !member.is_neighbor && !member.is_removed)
+            .find_map(|(member, sighting)| against(sighting, member))
     }
 
     async fn read_processes(&self, open: &Maintenance) -> Vec<Sighting> {
@@ -316,6 +336,14 @@ impl Maintenances {
             entry.queue_status = queue_status;
         }
     }
+}
+
+/// Whether a restart was expected, and a member still has its process.
+fn lacks_restart(open: &Maintenance) -> bool {
+    let has_old_process = |member: &MaintainedMember| {
+        !member.is_removed && member.instance.is_some() && member.instance == member.last_instance
+    };
+    open.request.expect != Expect::Nothing && open.members.iter().any(has_old_process)
 }
 
 fn missing_proof(open: &Maintenance) -> Option<String> {

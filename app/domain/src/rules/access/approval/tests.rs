@@ -26,6 +26,8 @@ fn basis() -> PreviewBasis {
         term: Some(Term(41)),
         verdict: Verdict::Ok,
         reasons: vec![ReasonCode::EvenVoters],
+        subjects: std::collections::BTreeSet::new(),
+        target: None,
     }
 }
 

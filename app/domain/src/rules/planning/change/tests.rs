@@ -168,7 +168,7 @@ fn step_uses_configured_addresses_only() {
 #[test]
 fn fingerprint_is_url_safe_and_reversible() {
     let view = TestCluster::voters(3).learner("n5").view();
-    let basis = PreviewBasis::of(&view, &preflight::check(&view, &promote()));
+    let basis = PreviewBasis::of(&view, &promote(), &preflight::check(&view, &promote()));
     assert!(basis.reasons.contains(&ReasonCode::EvenVoters));
     let text = basis.fingerprint();
     assert!(text.starts_with("q1."));
@@ -206,6 +206,8 @@ fn only_relevant_differences_count() {
         term: Some(Term(4)),
         verdict: Verdict::AtRisk,
         reasons: vec![ReasonCode::EvenVoters],
+        subjects: BTreeSet::new(),
+        target: Some(TargetState::Down),
     };
     let but = |change: fn(&mut PreviewBasis)| {
         let mut now = basis_before.clone();
@@ -229,6 +231,22 @@ fn only_relevant_differences_count() {
     assert_eq!(but(|now| now.leader = Some("n2".into())), 1);
     assert_eq!(but(|now| now.verdict = Verdict::NoQuorum), 1);
     assert_eq!(but(|now| now.reasons.push(ReasonCode::NoTolerance)), 1);
+    assert_eq!(but(|now| now.target = Some(TargetState::Works)), 1);
+}
+
+#[test]
+fn warning_is_new_by_its_subject_and_not_by_its_figures() {
+    let view = roomy().view();
+    let basis = |subjects: &[&str], text: &str| {
+        let warning = Check::new(Level::Warn, ReasonCode::OpenIssue, text.to_owned());
+        let checks = subjects
+            .iter()
+            .map(|subject| warning.clone().about(subject));
+        PreviewBasis::of(&view, &promote(), &checks.collect::<Vec<_>>())
+    };
+    let shown = basis(&["n2", "n3"], "Since 3 s.");
+    assert!(shown.moved(&basis(&["n3"], "Since 4 s.")).is_empty());
+    assert_eq!(shown.moved(&basis(&["n3", "n4"], "Since 3 s.")).len(), 1);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use quorate_model::{
     ResponseStatus, RestartProof, Timestamp,
 };
 
-use crate::rules::observe::leader::CLAIM_HOLDS_MS;
+use crate::{rules::observe::leader::CLAIM_HOLDS_MS, text};
 
 /// How long an evicted pod may take to stop, in multiples of the time until a member counts as back. That is 80 s
 /// for real clusters: more than a late delivery of the grant (25 s) and the default grace period of a pod (30 s).
@@ -23,6 +23,29 @@ pub struct Sighting {
     /// Identifies the process.
     pub instance: Option<String>,
     pub port: Option<PortState>,
+}
+
+impl Sighting {
+    /// What it shows against a person's word that no restart of `member` is pending or under way.
+    #[must_use]
+    pub fn against_return(&self, member: &MaintainedMember) -> Option<String> {
+        let is_away = match self.presence {
+            _ if self.instance.is_some() => false,
+            Some(presence) => presence == Presence::Stopped,
+            // A member that reports its process will do so again in a moment.
+            None => member.instance.is_some() || self.port == Some(PortState::Closed),
+        };
+        is_away.then(|| text::is_still_away(member.label()))
+    }
+
+    /// What it shows against a person's word that `member` has restarted, or its host has rebooted.
+    #[must_use]
+    pub fn against_restart(&self, member: &MaintainedMember) -> Option<String> {
+        if self.instance.is_some() && self.instance == member.instance {
+            return Some(text::has_old_process(member.label()));
+        }
+        self.against_return(member)
+    }
 }
 
 /// What a recent poll shows about the process of a member. One late response is no absence.
@@ -76,18 +99,20 @@ pub fn release(maintenance: &mut Maintenance, how: &MaintenanceEnd, now: Timesta
     if how.boot_id.is_some() {
         maintenance.end_boot_id.clone_from(&how.boot_id);
     }
+    // Nothing is checked at a forced end, so a plan must not take it for a restart.
+    let is_confirmed = how.confirm && !how.force;
     for member in &mut maintenance.members {
         if is_first || is_same_boot {
             (member.reboot, member.reboot_progress) = (None, RebootProgress::default());
         }
-        if how.confirm && member.restart != Some(RestartProof::NewProcess) {
+        if is_confirmed && member.restart != Some(RestartProof::NewProcess) {
             member.restart = Some(RestartProof::Confirmation);
         }
         // A pod that unseals itself can stop and return between two reads. Only the runner of a plan checks that.
         if how.restarted && maintenance.plan.is_some() && member.instance.is_none() {
             member.restart.get_or_insert(RestartProof::Report);
         }
-        if how.confirm && maintenance.request.expect == Expect::Reboot {
+        if is_confirmed && maintenance.request.expect == Expect::Reboot {
             member.reboot.get_or_insert(RebootProof::Confirmation);
         }
     }

@@ -10,6 +10,7 @@ use quorate_model::{
 };
 
 use super::{
+    confirmation::still_runs,
     evidence::{StepChange, StepEvidence},
     has_other_members,
     tasks::is_built_in,
@@ -95,18 +96,6 @@ pub fn next(plan: &Plan, evidence: &StepEvidence<'_>, now: Timestamp) -> Next {
         return executor.while_running(change);
     }
     within_time(plan, executor.decide(), now)
-}
-
-/// What Quorate observes against a person's confirmation of the current step.
-#[must_use]
-pub fn contradiction(plan: &Plan, evidence: &StepEvidence<'_>) -> Option<String> {
-    match &plan.current()?.1.task {
-        // The next step would fail, and a voter may have left already.
-        Task::StartNode { address } if is_built_in(evidence.registration) => {
-            (!evidence.is_listening).then(|| text::not_listening(address))
-        }
-        _ => super::recovery::contradiction(plan, evidence),
-    }
 }
 
 /// Turns a wait into a stop once the current step has used up its time.
@@ -243,13 +232,7 @@ impl Executor<'_> {
             Task::Remove => self.remove(),
             Task::Defragment => self.change_of_follower(Action::Defragment { member: self.id() }),
             Task::StopNode => {
-                let mut own = view
-                    .issues
-                    .iter()
-                    .filter(|issue| issue.member == step.member_id);
-                if step.needs_confirmation
-                    || own.any(|issue| issue.code == IssueCode::RemovedStillRunning)
-                {
+                if step.needs_confirmation || still_runs(step, view) {
                     Next::Wait(WaitReason::Person)
                 } else {
                     finish_if(self.has_held(STOPPED_MS), WaitReason::Settling)
@@ -718,6 +701,9 @@ impl Executor<'_> {
         // A maintenance also ends by force.
         if !maintenance::is_back(&self.id(), self.view, self.evidence.group_table) {
             return Next::Wait(self.unseal().unwrap_or(WaitReason::NotInSync));
+        }
+        if self.plan.follows_skipped_step() {
+            return Next::Finish(None);
         }
         self.judge_version()
     }

@@ -142,7 +142,7 @@ fn reopen(plan: &mut Plan, at: usize, now: Timestamp) {
     forget_new_member(plan, at);
     if let Some(step) = plan.steps.get_mut(at) {
         (step.state, step.started_at, step.ended_at) = (PlanStepState::Current, Some(now), None);
-        step.claimed = false;
+        (step.claimed, step.is_skipped) = (false, false);
         begin_attempt(step);
     }
     (plan.state, plan.waiting_for) = (PlanState::Running, None);
@@ -212,6 +212,20 @@ fn record_effect(plan: &mut Plan, step: &PlanStep, joined: Option<&MemberId>, vi
     }
 }
 
+/// Ends the current step without its work, if [`PlanStep::can_be_skipped`]. A paused plan stays paused.
+pub fn skip(plan: &mut Plan, now: Timestamp) {
+    let mut steps = plan.steps.iter_mut();
+    let current = steps.find(|step| step.state != PlanStepState::Done);
+    let Some(step) = current.filter(|step| step.can_be_skipped()) else {
+        return;
+    };
+    (step.state, step.is_skipped) = (PlanStepState::Done, true);
+    (step.ended_at, step.command) = (Some(now), None);
+    if plan.state.is_active() {
+        (plan.state, plan.waiting_for) = (PlanState::Running, None);
+    }
+}
+
 /// Continues a paused plan. `is_unknown`: the result of the step's change is still unknown. If the plan
 /// has paused for that reason, the step requests it again unless the cluster shows it.
 pub fn resume(plan: &mut Plan, is_unknown: bool) {
@@ -238,6 +252,9 @@ pub fn end(
     now: Timestamp,
 ) {
     (plan.state, plan.waiting_for) = (state, None);
+    if state != PlanState::Succeeded && !plan.may_have_replaced_data() {
+        plan.notes = evidence.map_or_else(Vec::new, |evidence| notes_of_done_steps(plan, evidence));
+    }
     plan.next_steps = evidence.map_or_else(Vec::new, |evidence| way_out(plan, evidence));
     for step in &mut plan.steps {
         if step.state == PlanStepState::Current {
@@ -248,6 +265,27 @@ pub fn end(
         step.command.take_if(|_| step.state != PlanStepState::Done);
     }
     (plan.outcome, plan.ended_at) = (Some(outcome), Some(now));
+}
+
+/// The notes of a preview assume that all steps will be done. These are true of a plan that has ended early.
+fn notes_of_done_steps(plan: &Plan, evidence: &StepEvidence<'_>) -> Vec<String> {
+    if tasks::is_built_in(evidence.registration) {
+        return Vec::new();
+    }
+    let is_removed = |step: &&PlanStep| {
+        let listed = step
+            .member_id
+            .as_ref()
+            .and_then(|id| evidence.view.member(id));
+        step.task == Task::Remove
+            && step.state == PlanStepState::Done
+            && step.group.is_none()
+            && listed.is_none()
+    };
+    let removed = plan.steps.iter().filter(is_removed);
+    removed
+        .map(|step| text::keep_removed_member_off(step.label()))
+        .collect()
 }
 
 /// What the rules and the page of the plan's cluster need. `None` once it has ended, and for a

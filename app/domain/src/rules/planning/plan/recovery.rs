@@ -182,11 +182,10 @@ fn start_checks(situation: &RecoverySituation<'_>) -> Vec<Check> {
             ReasonCode::PlanRunning,
             text::plan_is_open(&open.title),
         ),
-        Some(open) => add(
-            Level::Warn,
-            ReasonCode::PlanRunning,
-            text::cancels_plan(&open.title),
-        ),
+        Some(open) => {
+            let text = text::cancels_plan(&open.title);
+            checks.push(Check::new(Level::Warn, ReasonCode::PlanRunning, text).about(&open.id));
+        }
         None => {}
     }
     checks

@@ -158,6 +158,30 @@ fn look_alikes_prove_no_reboot() {
 }
 
 #[test]
+fn word_counts_only_where_nothing_contradicts_it() {
+    for (before, now, has_restarted, has_returned) in [
+        ("A", "A", false, true),
+        ("A", "B", true, true),
+        ("A", "sealed", true, true),
+        ("A", "closed", false, false),
+        ("A", "frozen", false, false),
+        ("A", "unknown", false, false),
+        ("runs", "runs", true, true),
+        ("runs", "unknown", true, true),
+        ("runs", "away", false, false),
+    ] {
+        let mut member = MaintainedMember::default();
+        begin_proof(&mut member, sighting(before));
+        let seen = sighting(now);
+        let accepted = (
+            seen.against_restart(&member).is_none(),
+            seen.against_return(&member).is_none(),
+        );
+        assert_eq!(accepted, (has_restarted, has_returned), "{before} {now}");
+    }
+}
+
+#[test]
 fn one_late_response_is_no_absence() {
     let of = |cluster: TestCluster| presence(&"n2".into(), &cluster.view());
     let late = TestCluster::voters(3).poll().later(1_000).silent("n2");
