@@ -74,7 +74,11 @@ struct Stage {
 impl Stage {
     /// `edit` gets the deployment and each plan. A plan then gets the digest of its new tasks.
     async fn new(edit: impl Fn(&mut Value) + Send + Sync + 'static) -> Self {
-        let (console, admin) = with_admin(Running::start().await).await;
+        Self::of(Running::start().await, edit).await
+    }
+
+    async fn of(console: Running, edit: impl Fn(&mut Value) + Send + Sync + 'static) -> Self {
+        let (console, admin) = with_admin(console).await;
         let (address, http, edit) = (console.address.clone(), client(), Arc::new(edit));
         let forward = move |method: Method, uri: Uri, mut headers: HeaderMap, body: Bytes| async move {
             headers.remove(HOST);
@@ -230,6 +234,37 @@ async fn runner_uses_no_text_or_path_of_the_server() {
     let calls = stage.read("calls");
     assert!(!calls.contains("evil") && !calls.contains(&stage.admin.token));
     assert_eq!(stage.reports().await, ["restart succeeded"; 4]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failed_inspection_replaces_the_saved_one() {
+    let console = Running::with(|settings| {
+        let unit = "etcd".to_owned();
+        settings.clusters[0].registration.hosts.deployment =
+            quorate_model::Deployment::Systemd { unit };
+    });
+    let stage = Stage::of(console.await, |_| {}).await;
+    let saved = async || {
+        let request = stage.console.get("/api/v1/clusters/sim/deployment");
+        let response = request.bearer_auth(&stage.admin.token).send().await;
+        let deployment: Value = response.unwrap().json().await.unwrap();
+        let all = deployment["installations"].as_array().unwrap().iter();
+        let hosts = all.map(|own| own["host"].as_str().unwrap().to_owned());
+        hosts.collect::<Vec<_>>()
+    };
+    let inspect = "inspect sim --host 10.0.0.1 10.0.0.2";
+    stage.expect(0, inspect, "Saved.").await;
+    assert_eq!(saved().await, ["10.0.0.1", "10.0.0.2"]);
+
+    let state = r#"=$([ "$MACHINE" = 10.0.0.2 ] && echo masked || echo loaded)"#;
+    stage.write("systemctl", &SYSTEMCTL.replace("=loaded", state));
+    let printed = stage.expect(3, inspect, "is masked").await;
+    assert!(!printed.contains("Saved"), "{printed}");
+    assert_eq!(saved().await, ["10.0.0.1"]);
+
+    stage.write("down-10.0.0.1", "");
+    let printed = exits_with(1, stage.spawn("inspect sim --host 10.0.0.1")).await;
+    assert!(saved().await.is_empty(), "{printed}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -412,3 +412,57 @@ async fn paused_schedule_runs_after_it_is_resumed() {
         .collect();
     assert_eq!(actions, ["schedule_paused", "schedule_resumed"]);
 }
+
+#[tokio::test]
+async fn lost_file_is_an_issue_until_it_returns() {
+    let fixture = Fixture::small().await;
+    let id = fixture.done(&Action::Snapshot).await.snapshot.unwrap();
+    let found = fixture.control.snapshots.file(&fixture.ada, &id, None);
+    let (file, _) = found.await.unwrap();
+    let content = std::fs::read(&file).unwrap();
+    std::fs::write(&file, content.to_ascii_uppercase()).unwrap();
+    assert!(!newest(&fixture).await.exists());
+    let lost = issue(&fixture, IssueCode::SnapshotLost).await;
+    assert!(lost.text.contains("in the data directory"), "{lost:?}");
+
+    std::fs::remove_file(&file).unwrap();
+    let (directory, cluster) = fixture.stop().await;
+    let fixture = Fixture::again(directory, cluster).await;
+    assert_eq!(copies(&fixture).await, [CopyState::Missing]);
+    issue(&fixture, IssueCode::SnapshotLost).await;
+    assert_eq!(fixture.settled().await.last_snapshot_at, None);
+
+    std::fs::write(&file, content).unwrap();
+    assert!(newest(&fixture).await.here);
+    fixture
+        .wait_for_view(|view| view.issue(IssueCode::SnapshotLost).is_none())
+        .await;
+    let entries = fixture.entries().await;
+    let losses = entries
+        .iter()
+        .filter(|entry| entry.action == "snapshots_lost");
+    assert_eq!(losses.count(), 1);
+}
+
+#[tokio::test]
+async fn schedule_without_alert_after_is_late_after_two_missed_runs() {
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 1), |settings| {
+        settings.schedules = vec![SnapshotSchedule {
+            storage: Vec::new(),
+            alert_after_ms: None,
+            ..schedule("nightly", "")
+        }];
+    })
+    .await;
+    let schedules = &fixture.control.schedules;
+    let paused = schedules.set_paused(&fixture.ada, "nightly", true, "");
+    paused.await.unwrap();
+    assert_eq!(fixture.settled().await.issue(IssueCode::SnapshotLate), None);
+    schedules.make_due_for_tests().await;
+    let late = issue(&fixture, IssueCode::SnapshotLate).await;
+    let step = late.next_steps[0].action.clone().unwrap();
+    fixture.done(&step).await;
+    fixture
+        .wait_for_view(|view| view.issue(IssueCode::SnapshotLate).is_none())
+        .await;
+}

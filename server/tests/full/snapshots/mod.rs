@@ -3,6 +3,7 @@
 
 mod killed;
 mod needs_namespaces;
+mod safe_defaults;
 
 use std::{path::Path, process::Command, sync::Arc};
 
