@@ -6,7 +6,7 @@ use quorate_audit_log::Draft;
 use quorate_model::{
     Installation, Permission, Registration,
     audit::{AuditAction, EntryKind, Outcome},
-    normalize_host,
+    is_same_host, normalize_host,
 };
 use serde_json::json;
 
@@ -24,8 +24,8 @@ impl Monitor {
         Ok(self.visible(operator, cluster)?.registration())
     }
 
-    /// Replaces the saved installations of these hosts. Other people paste scripts with their values as root,
-    /// so this needs an administrator.
+    /// Replaces the saved installations of these hosts, and deletes those of the hosts whose inspection has
+    /// failed. Other people paste scripts with their values as root, so this needs an administrator.
     ///
     /// # Errors
     /// `NotFound`, `NotAllowed`, `Invalid`, `Store`.
@@ -34,6 +34,7 @@ impl Monitor {
         operator: &Operator,
         cluster: &str,
         mut installations: Vec<Installation>,
+        failed_hosts: &[String],
     ) -> Result<()> {
         let action = AuditAction::InstallationsSaved;
         let name = self.visible(operator, cluster)?.name().clone();
@@ -41,12 +42,35 @@ impl Monitor {
             .await?;
         let lease = self.clusters.lease(&name)?;
         let monitor = self.visible(operator, cluster)?;
-        validate(&monitor.registration(), &installations)?;
+        let registration = monitor.registration();
+        validate(&registration, &installations, failed_hosts)?;
+        let failed: Vec<String> = failed_hosts
+            .iter()
+            .map(|host| normalize_host(host))
+            .collect();
         for installation in &mut installations {
             installation.saved_at = Some(self.core.now());
         }
         let hosts: Vec<_> = installations.iter().map(|own| own.host.as_str()).collect();
-        let text = format!("Saved how {name} is installed on {}.", hosts.join(", "));
+        // Only saved names go into the entry: they are validated.
+        let saved = registration.hosts.installations.iter();
+        let outdated = saved.filter(|own| has_failed(own, &failed));
+        let outdated: Vec<_> = outdated.map(|own| own.host.as_str()).collect();
+        let mut sentences = Vec::new();
+        if !hosts.is_empty() {
+            let hosts = hosts.join(", ");
+            sentences.push(format!("Saved how {name} is installed on {hosts}."));
+        }
+        if !outdated.is_empty() {
+            let hosts = outdated.join(", ");
+            sentences.push(format!(
+                "Deleted how {name} is installed on {hosts}, because an inspection has failed."
+            ));
+        }
+        if sentences.is_empty() {
+            return Ok(());
+        }
+        let text = sentences.join(" ");
         let entry = Draft {
             cluster: Some(name),
             outcome: Some(Outcome::Succeeded),
@@ -57,7 +81,9 @@ impl Monitor {
         let save = async move {
             let _lease = lease;
             let _one_at_a_time = monitor.decision_lock.lock().await;
-            installations.extend_from_slice(&monitor.registration().hosts.installations);
+            let mut earlier = monitor.registration().hosts.installations.clone();
+            earlier.retain(|own| !has_failed(own, &failed));
+            installations.extend(earlier);
             let mut hosts = BTreeSet::new();
             installations.retain(|own| hosts.insert(normalize_host(&own.host)));
             installations.truncate(MAX_INSTALLATIONS);
@@ -71,9 +97,20 @@ impl Monitor {
     }
 }
 
-fn validate(registration: &Registration, installations: &[Installation]) -> Result<()> {
-    let what = if !(1..=MAX_INSTALLATIONS).contains(&installations.len()) {
-        format!("expected 1 to {MAX_INSTALLATIONS} installations")
+/// `failed_hosts` are normalized. A short name counts too, as it does for readiness.
+fn has_failed(installation: &Installation, failed_hosts: &[String]) -> bool {
+    let own = normalize_host(&installation.host);
+    failed_hosts.iter().any(|host| is_same_host(host, &own))
+}
+
+fn validate(
+    registration: &Registration,
+    installations: &[Installation],
+    failed_hosts: &[String],
+) -> Result<()> {
+    let count = installations.len() + failed_hosts.len();
+    let what = if !(1..=MAX_INSTALLATIONS).contains(&count) {
+        format!("expected 1 to {MAX_INSTALLATIONS} installations or failed hosts")
     } else if let Some(field) = installations.iter().find_map(Installation::invalid_field) {
         format!("the field {field} of an installation is not valid")
     } else if let Some(other) = installations.iter().find(|own| !is_of(registration, own)) {

@@ -27,7 +27,7 @@ fn installed(host: &str, data_dir: &str) -> Installation {
 pub async fn save(fixture: &Fixture, host: &str, data_dir: &str) {
     let monitor = &fixture.control.monitor;
     monitor
-        .save_installations(&fixture.ada, CLUSTER, vec![installed(host, data_dir)])
+        .save_installations(&fixture.ada, CLUSTER, vec![installed(host, data_dir)], &[])
         .await
         .unwrap();
 }
@@ -86,7 +86,7 @@ async fn only_administrators_save_and_only_plain_values() {
     let valid = installed("h1", "/data");
     let olga = person("olga", AccessRole::Operator);
     let result = monitor
-        .save_installations(&olga, CLUSTER, vec![valid.clone()])
+        .save_installations(&olga, CLUSTER, vec![valid.clone()], &[])
         .await;
     assert!(matches!(result, Err(ControlError::NotAllowed { .. })));
     for installations in [
@@ -101,9 +101,30 @@ async fn only_administrators_save_and_only_plain_values() {
         }],
     ] {
         let result = monitor
-            .save_installations(&fixture.ada, CLUSTER, installations)
+            .save_installations(&fixture.ada, CLUSTER, installations, &[])
             .await;
         assert!(matches!(result, Err(ControlError::Invalid { .. })));
     }
     assert!(saved_directories(&fixture).is_empty());
+}
+
+#[tokio::test]
+async fn failed_host_has_no_installation_also_after_a_restart() {
+    let fixture = start().await;
+    save(&fixture, "h1.example", "/failed").await;
+    save(&fixture, "h2.example", "/other").await;
+    let monitor = &fixture.control.monitor;
+    monitor
+        .save_installations(&fixture.ada, CLUSTER, Vec::new(), &["H1".to_owned()])
+        .await
+        .unwrap();
+    let entries = fixture.entries().await;
+    let text = "on h1.example, because an inspection has failed";
+    assert!(entries.iter().any(|entry| entry.text.contains(text)));
+    let (directory, cluster) = fixture.stop().await;
+    let fixture = Fixture::again_with(directory, cluster, |settings| {
+        set_unit(&mut settings.clusters, "etcd")
+    })
+    .await;
+    assert_eq!(saved_directories(&fixture), ["/other"]);
 }

@@ -71,7 +71,7 @@ pub struct InspectArgs {
 }
 
 impl InspectArgs {
-    /// A host that fails does not keep the others from being saved.
+    /// A host that fails does not keep the others from being saved. Its earlier result no longer counts.
     pub async fn execute(self, client: &ApiClient) -> Result<Exit, CtlError> {
         let name = self.cluster;
         let cluster = client
@@ -94,6 +94,7 @@ impl InspectArgs {
         let mut exit = Exit::Done;
         let mut installations = Vec::new();
         let mut failures = Vec::new();
+        let mut failed_hosts = Vec::new();
         for host in &hosts {
             match inspect(&shell, &cluster, host).await {
                 Ok(installation) => {
@@ -104,6 +105,7 @@ impl InspectArgs {
                 }
                 Err(error) => {
                     failures.push(json!({ "host": host, "text": error.to_string() }));
+                    failed_hosts.push(host.clone());
                     exit = error.report(host).print();
                 }
             }
@@ -113,13 +115,24 @@ impl InspectArgs {
         }
         if !cluster.can_save {
             output::print_error("Not saved: that needs the role admin.");
-        } else if !installations.is_empty() {
-            let body = SaveInstallationsRequest { installations };
+        } else {
+            let result = if failed_hosts.is_empty() {
+                "Saved. The scripts of new plans use these values.".to_owned()
+            } else {
+                format!(
+                    "The inspection has failed on {}. Quorate has no values of these hosts until you fix the cause and inspect again.",
+                    failed_hosts.join(", ")
+                )
+            };
+            let body = SaveInstallationsRequest {
+                installations,
+                failed_hosts: Some(failed_hosts).filter(|hosts| !hosts.is_empty()),
+            };
             client
                 .post(&SaveInstallations { name }, &body)
                 .await
                 .map_err(CtlError::of_change)?;
-            output::print_error("Saved. The scripts of new plans use these values.");
+            output::print_error(result);
         }
         Ok(exit)
     }

@@ -16,10 +16,16 @@ pub(super) async fn get(call: RestCall<GetDeployment>) -> RestResult<GetDeployme
 }
 
 pub(super) async fn save(mut call: RestCall<SaveInstallations>) -> RestResult<SaveInstallations> {
-    let installations = call.body().await?.installations;
+    let body = call.body().await?;
+    let failed_hosts = body.failed_hosts.unwrap_or_default();
     let monitor = &call.console.control.monitor;
     monitor
-        .save_installations(&call.operator, &call.path.name, installations)
+        .save_installations(
+            &call.operator,
+            &call.path.name,
+            body.installations,
+            &failed_hosts,
+        )
         .await?;
     Ok(json(deployment(monitor, &call.operator, &call.path.name)?))
 }
