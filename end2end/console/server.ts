@@ -74,11 +74,12 @@ export class ConsoleServer {
   }
 }
 
-/** Adds the database, and a storage unless there is one: with PostgreSQL, snapshots need it. */
+/** Adds the database, and a storage with its schedule unless there is one: with PostgreSQL, snapshots need it. */
 function onPostgres(tables: string, database: Database, folder: string): string {
   const added = `${tables}\n\n[database]\nurl_file = ${JSON.stringify(database.urlFile)}\n`;
   if (tables.includes("[[storage]]")) return added;
   const storage = join(folder, "storage");
   mkdirSync(storage, { recursive: true });
-  return `${added}\n[[storage]]\nname = "shared"\nurl = "file://${storage}"\n`;
+  const schedule = `name = "shared"\nclusters = ["*"]\ncron = "0 0 1 7 *"\nstorage = ["shared"]\nallow_unencrypted = true`;
+  return `${added}\n[[storage]]\nname = "shared"\nurl = "file://${storage}"\n\n[[snapshots.schedules]]\n${schedule}\n`;
 }

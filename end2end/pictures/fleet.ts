@@ -32,6 +32,7 @@ clusters = ["*"]
 cron = "0 */6 * * *"
 jitter = "10m"
 storage = ["backups"]
+allow_unencrypted = true
 keep = { last = 4, daily = 7, weekly = 4, monthly = 12 }
 `;
 

@@ -196,14 +196,16 @@ pub enum IssueCode {
     PolicyWaits,
     /// A key of a policy cannot work with this cluster.
     PolicyConflict,
-    /// No snapshot has reached all storages of a schedule for `alert_after`.
+    /// No snapshot has reached all storages of a schedule for `alert_after`, or for two of its runs.
     SnapshotLate,
     /// A schedule has failed twice in a row, or the newest snapshot could not be stored.
     SnapshotFails,
     /// The newest snapshot has less than half of the usual size.
     SnapshotSmall,
-    /// Snapshots have disappeared from a storage, or were damaged there.
+    /// Snapshots have disappeared from a storage or the data directory, or were damaged there.
     SnapshotLost,
+    /// A storage gets no snapshots, because its schedule has neither `encrypt_to` nor `allow_unencrypted`.
+    SnapshotUnencrypted,
     /// The newest restore test has failed.
     RestoreTestFailed,
     /// No restore test has passed for `restore_test_within`.
@@ -253,6 +255,7 @@ impl IssueCode {
                 | Self::SnapshotFails
                 | Self::SnapshotSmall
                 | Self::SnapshotLost
+                | Self::SnapshotUnencrypted
                 | Self::RestoreTestFailed
                 | Self::RestoreTestOverdue
         )
@@ -299,6 +302,7 @@ impl IssueCode {
                 | Self::SnapshotFails
                 | Self::SnapshotSmall
                 | Self::SnapshotLost
+                | Self::SnapshotUnencrypted
                 | Self::RestoreTestFailed
                 | Self::RestoreTestOverdue
                 | Self::AuditRefuses
@@ -586,6 +590,7 @@ impl IssueCode {
             | Self::SnapshotFails
             | Self::SnapshotSmall
             | Self::SnapshotLost
+            | Self::SnapshotUnencrypted
             | Self::RestoreTestFailed
             | Self::RestoreTestOverdue
             // About Quorate itself. It sends nothing that it cannot record.

@@ -4,6 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ChangeId, ClusterName, Kind, Member, MemberId, Timestamp};
 
+/// In place of the name of a storage, for a file on Quorate's machine that is missing or damaged. No storage can
+/// have this name.
+pub const DATA_DIRECTORY_COPY: &str = "the data directory";
+
 /// How many snapshots to keep: the last ones, and the newest of each of the last days, weeks and months
 /// (in UTC) that have one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -88,6 +92,12 @@ pub struct SnapshotStatus {
     /// When the newest good snapshot was taken; if there was none since then, when its schedule was added. Like
     /// `alert_after_ms`, it is of the schedule that is late first.
     pub good_at: Option<Timestamp>,
+    /// Like `good_at` and `alert_after_ms`, for the schedules without `alert_after`. Only the rules need this.
+    #[serde(skip)]
+    pub default_limit: Option<(Timestamp, u64)>,
+    /// The storages that get no copies, because they would be in plain text. Only the rules need this.
+    #[serde(skip)]
+    pub refused_storages: Vec<String>,
     /// Why the newest scheduled run, or the newest copy to a storage, failed.
     pub failure: Option<String>,
     /// `failure` is that of a copy, and Quorate still has the file. Only the rules need this.

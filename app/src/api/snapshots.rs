@@ -44,6 +44,8 @@ pub enum RestoreState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RestoreTestRow {
     pub cluster: ClusterName,
+    /// The ID of the tested snapshot.
+    pub snapshot: Option<String>,
     pub state: RestoreState,
     pub at: Option<Timestamp>,
     /// Labels and values.
@@ -62,7 +64,7 @@ pub enum SnapshotCheck {
     Held,
     /// No key of this installation has signed it.
     Foreign,
-    /// A copy is missing or damaged.
+    /// Its file or a copy is missing or damaged.
     Lost,
 }
 
@@ -101,6 +103,10 @@ pub async fn list(
 
     let Caller { control, operator } = Caller::from_context()?;
     let snapshots = &control.snapshots;
+    let cluster = cluster.as_deref();
+    let after = after.as_deref();
+    // First, because it checks the files that have changed.
+    let page = snapshots.list(&operator, cluster, after, ROWS).await?;
     let newest = snapshots.newest_of_each_cluster(&operator);
     let held = snapshots.held(&operator).into_iter().map(|held| {
         let cluster = held.cluster.as_str();
@@ -108,9 +114,6 @@ pub async fn list(
         let sentence = text::snapshots_held(cluster, held.count, &at);
         (sentence, text::release_command(cluster, &held.history))
     });
-    let cluster = cluster.as_deref();
-    let after = after.as_deref();
-    let page = snapshots.list(&operator, cluster, after, ROWS).await?;
     let tests = snapshots.newest_restore_tests(&operator);
     let clusters = control.monitor.rows(&operator);
     let restore_tests = clusters.iter().filter_map(|cluster| {
@@ -155,6 +158,7 @@ impl RestoreTestRow {
         let facts = test.map(|test| crate::words::snapshots::restore_test_facts(test, best));
         (best.is_some() || test.is_some()).then(|| Self {
             cluster: cluster.name.clone(),
+            snapshot: test.and_then(|test| test.snapshot.clone()),
             state,
             at: test.map(|test| test.at),
             facts: facts.unwrap_or_default(),

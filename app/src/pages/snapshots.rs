@@ -50,7 +50,7 @@ pub fn SnapshotsPage() -> impl IntoView {
         move || {
             (
                 running.get(),
-                tests.get(),
+                (tests.get(), clusters.with(|clusters| issue_codes(clusters))),
                 parameter("cluster"),
                 parameter("after"),
             )
@@ -105,6 +105,11 @@ fn clusters(fleet: &[ClusterSummary]) -> Vec<ListedCluster> {
     clusters.collect()
 }
 
+/// They change when a snapshot is lost, which the list must then show.
+fn issue_codes(clusters: &[ListedCluster]) -> Vec<Option<IssueCode>> {
+    clusters.iter().map(|cluster| cluster.issue).collect()
+}
+
 /// The page receives only the codes that `IssueCode::is_about_snapshots` lists.
 const fn issue_tag(code: IssueCode) -> Option<TagLabel> {
     match code {
@@ -112,6 +117,7 @@ const fn issue_tag(code: IssueCode) -> Option<TagLabel> {
         IssueCode::SnapshotFails => Some(TagLabel::new(Tone::Bad, words::FAILED)),
         IssueCode::SnapshotSmall => Some(TagLabel::new(Tone::Bad, words::SMALL)),
         IssueCode::SnapshotLost => Some(TagLabel::new(Tone::Bad, words::LOST)),
+        IssueCode::SnapshotUnencrypted => Some(TagLabel::new(Tone::Bad, words::NEEDS_KEY)),
         _ => None,
     }
 }
@@ -146,6 +152,7 @@ fn sentence(clusters: &[ListedCluster], overview: &SnapshotOverview) -> (String,
         IssueCode::SnapshotFails,
         IssueCode::SnapshotSmall,
         IssueCode::SnapshotLost,
+        IssueCode::SnapshotUnencrypted,
     ];
     let mut issues: Vec<(&str, Vec<&str>)> = codes.map(with).into();
     let (mut statement, rest) = words::sentence(clusters.len(), &missing);
@@ -158,7 +165,8 @@ fn sentence(clusters: &[ListedCluster], overview: &SnapshotOverview) -> (String,
             let state = restore_tests::of(tests, &cluster.name).map(|test| test.state);
             state == Some(RestoreState::Passed)
                 && cluster.issue.is_none()
-                && !missing.contains(&cluster.name.as_str())
+                && newest(snapshots, &cluster.name)
+                    .is_some_and(|snapshot| snapshot.restore_state != RestoreState::Failed)
         };
         let restorable = clusters.iter().filter(is_restorable).count();
         statement = words::restorable(restorable, clusters.len());
@@ -251,7 +259,9 @@ fn newest_table(clusters: &[ListedCluster], overview: &SnapshotOverview) -> AnyV
         let link = cluster_link(name);
         let actions = buttons::of_cluster(cluster, snapshot);
         let test = restore_tests::of(&overview.restore_tests, name);
-        let test = test.map(restore_tests::cell).into_any();
+        let test = test
+            .map(|test| restore_tests::cell(test, snapshot))
+            .into_any();
         let issue = cluster.issue.and_then(issue_tag);
         let next = next_run(overview, name).map(moment).into_any();
         match snapshot {
@@ -263,7 +273,11 @@ fn newest_table(clusters: &[ListedCluster], overview: &SnapshotOverview) -> AnyV
                 [link, taken, size, trend, stored, check, test, next, actions]
             }
             None => {
-                let never = tag(TagLabel::new(Tone::Warn, words::NEVER));
+                let taken = match cluster.issue {
+                    Some(IssueCode::SnapshotLost) => words::NONE_LEFT,
+                    _ => words::NEVER,
+                };
+                let never = tag(TagLabel::new(Tone::Warn, taken));
                 let check = issue.map(tag).into_any();
                 let [size, trend, stored] = std::array::from_fn(|_| ().into_any());
                 [link, never, size, trend, stored, check, test, next, actions]

@@ -93,6 +93,7 @@ pub fn restore_test_facts(test: &RestoreTest, best: Option<RestoreLevel>) -> Vec
 pub const RESTORE_TEST: &str = "Restore test";
 pub const LATEST_RESTORE_TEST: &str = "Latest restore test";
 pub const NEVER_TESTED: &str = "Never tested";
+pub const NOT_TESTED: &str = "Not tested";
 pub const OVERDUE: &str = "Overdue";
 pub const PASSED: &str = "Passed";
 pub const WITHOUT_KEYS: &str = "Passed without keys";
@@ -126,6 +127,8 @@ pub fn issues(clusters_by_label: &[(&str, Vec<&str>)]) -> String {
 pub const LATE: &str = "Late";
 pub const FAILED: &str = "Failed";
 pub const LOST: &str = "Copy lost";
+pub const NONE_LEFT: &str = "None left";
+pub const NEEDS_KEY: &str = "Needs a key";
 pub const SIGNED: &str = "Signed, not read";
 pub const HELD: &str = "Earlier history";
 pub const FOREIGN: &str = "Unknown key";

@@ -37,7 +37,7 @@ pub struct SnapshotResponse {
     pub held: bool,
     /// An administrator has released its history.
     pub released: bool,
-    /// In object storage.
+    /// In object storage. Also has the file on the server while that is missing or damaged.
     pub copies: Vec<SnapshotCopyResponse>,
     /// Its newest restore test.
     pub restore_test: Option<RestoreTest>,
@@ -52,7 +52,7 @@ pub struct EncryptedFile {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = SnapshotCopy)]
 pub struct SnapshotCopyResponse {
-    /// The name of the storage.
+    /// The name of the storage, or `the data directory` for the file on the server.
     pub storage: String,
     pub state: CopyState,
     pub encrypted: bool,

@@ -3,7 +3,7 @@
 //! Planning costs much more than a poll. So the loop plans again only for a cluster whose facts have changed.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     hash::{DefaultHasher, Hash as _, Hasher as _},
     path::Path,
     sync::Arc,
@@ -61,6 +61,8 @@ impl ReadinessChecks {
     /// `NotFound` also for clusters `operator` may not see; `Store`.
     pub async fn of_cluster(&self, operator: &Operator, name: &str) -> Result<ClusterReadiness> {
         let cluster = self.monitor.visible(operator, name)?;
+        let only = BTreeSet::from([cluster.name().clone()]);
+        self.snapshots.check_briefly(only).await;
         let deliveries = self.notifications.deliveries().await?;
         let test = tokio::time::timeout(POLL_WAIT, cluster.client.test_restart(RESTART_TEST)).await;
         if test == Ok(true) || !cluster.is_recently_complete() {

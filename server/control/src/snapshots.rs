@@ -1,7 +1,7 @@
 //! Snapshots taken through Quorate: their files, integrity, downloads, and retention.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -10,14 +10,14 @@ use std::{
 use parking_lot::Mutex;
 use quorate_audit_log::Draft;
 use quorate_domain::permission::allows;
-use quorate_model::{ClusterName, Permission, audit::AuditAction};
+use quorate_model::{ClusterName, CopyState, Permission, audit::AuditAction};
 use quorate_object_storage::{Digest, StorageSettings};
 use restore_tests::with_test;
 use store::{SNAPSHOTS, SnapshotRow, with_file};
 use tokio::sync::{Notify, OwnedMutexGuard};
 
 use crate::{
-    ControlError, Core, Current, Monitor, Operator, Page, Result, Snapshot, StepUp,
+    ControlError, Core, Current, Json, Monitor, Operator, Page, Result, Snapshot, StepUp,
     auth::step_up::{ProofId, ProtectedAction, add_evidence},
     monitor::{ClusterMonitor, watch::ClusterScope},
 };
@@ -25,6 +25,7 @@ use crate::{
 mod copies;
 pub(crate) mod data;
 mod histories;
+mod integrity;
 mod inventory;
 mod keeper;
 mod local;
@@ -90,6 +91,7 @@ pub struct Snapshots {
     pub(crate) snapshot_table: SnapshotTable,
     pub(crate) settings: Arc<Current<SnapshotSettings>>,
     local: Arc<local::LocalFiles>,
+    file_checks: Arc<integrity::FileChecks>,
     summaries: Arc<Mutex<BTreeMap<ClusterName, status::Summary>>>,
     /// Why a storage could not be listed for a cluster, by the name of the storage.
     unlisted: Arc<Mutex<BTreeMap<(ClusterName, String), String>>>,
@@ -99,6 +101,8 @@ pub struct Snapshots {
     tidying: Arc<Mutex<BTreeMap<ClusterName, Arc<tokio::sync::Mutex<()>>>>>,
     /// Asks for a comparison with the storages before the next regular one.
     tidy_request: Arc<Notify>,
+    /// The same for the repetition of failed copies.
+    retry_request: Arc<Notify>,
 }
 
 /// Why the snapshots of a cluster are tidied.
@@ -127,11 +131,13 @@ impl Snapshots {
             core: Arc::clone(&monitor.core),
             tidying: Arc::default(),
             tidy_request: Arc::default(),
+            retry_request: Arc::default(),
             monitor,
             step_up,
             snapshot_table,
             settings: Arc::new(Current::new(settings)),
             local: Arc::default(),
+            file_checks: Arc::default(),
             summaries: Arc::default(),
             unlisted: Arc::default(),
             updating: Arc::default(),
@@ -152,7 +158,7 @@ impl Snapshots {
         });
     }
 
-    /// After a reload: updates the issues now, and lists the storages soon.
+    /// After a reload: updates the issues now. Lists the storages and repeats failed copies soon.
     pub(crate) async fn follow_configuration(&self) {
         let settings = self.settings.get();
         self.unlisted.lock().retain(|(cluster, storage), _| {
@@ -171,16 +177,18 @@ impl Snapshots {
             }
         }
         self.tidy_request.notify_one();
+        self.retry_request.notify_one();
     }
 
-    /// Repeats failed copies and tidies all clusters, from the start until Quorate stops.
+    /// Repeats failed copies, checks files and tidies all clusters, from the start until Quorate stops.
     pub(crate) async fn run(self) {
         let repeat = async {
             loop {
                 if let Err(error) = self.repeat_pending().await {
                     tracing::warn!(%error, "cannot repeat the copies of snapshots");
                 }
-                tokio::time::sleep(RETRY_EVERY).await;
+                let _regular =
+                    tokio::time::timeout(RETRY_EVERY, self.retry_request.notified()).await;
             }
         };
         let tidy = async {
@@ -190,8 +198,8 @@ impl Snapshots {
                     tokio::time::timeout(INVENTORY_EVERY, self.tidy_request.notified()).await;
             }
         };
-        let both = async { tokio::join!(repeat, tidy) };
-        self.core.stopping.run_until_cancelled(both).await;
+        let all = async { tokio::join!(repeat, tidy, self.watch_files()) };
+        self.core.stopping.run_until_cancelled(all).await;
     }
 
     pub(crate) async fn tidy_all(&self) {
@@ -202,6 +210,8 @@ impl Snapshots {
 
     async fn tidy(&self, monitor: &Arc<ClusterMonitor>, occasion: Occasion) {
         let tidy = async {
+            // A damaged file must not displace a good one.
+            self.check_files(monitor).await;
             let tidied = self.compare_and_delete(monitor, occasion).await;
             self.update_status(monitor).await.and(tidied)
         };
@@ -303,9 +313,22 @@ impl Snapshots {
         if !self.is_allowed(operator, download, &snapshot.cluster) {
             return Err(refuse(Some(&snapshot.cluster)).await);
         }
+        let changed = || {
+            ControlError::invalid(
+                "the file of this snapshot has changed since it was verified",
+                "Take a new snapshot, and find out what changed the file in the data directory.",
+            )
+        };
+        let is_damaged = snapshot
+            .lost_file()
+            .is_some_and(|lost| lost.state == CopyState::Damaged);
         let file = match self.file_to_hand_out(&snapshot) {
             Some(file) if snapshot.here => file.to_owned(),
-            _ => self.stage_stored(&snapshot).await?.ok_or_else(missing)?,
+            _ => match self.stage_stored(&snapshot).await? {
+                Some(staged) => staged,
+                None if is_damaged => return Err(changed()),
+                None => return Err(missing()),
+            },
         };
         let action = ProtectedAction::Download {
             cluster: snapshot.cluster.clone(),
@@ -313,11 +336,8 @@ impl Snapshots {
         };
         let evidence = self.step_up.require(operator, &action, proof).await?;
         let found = digest(file.clone()).await.map_err(|_| missing())?;
-        if snapshot.encrypted.clone().or(snapshot.content()) != Some(found) {
-            return Err(ControlError::invalid(
-                "the file of this snapshot has changed since it was verified",
-                "Take a new snapshot, and find out what changed the file in the data directory.",
-            ));
+        if snapshot.file_digest() != Some(found) {
+            return Err(changed());
         }
         let text = format!(
             "The snapshot of {} taken at {} was downloaded.",
@@ -361,7 +381,15 @@ impl Snapshots {
             .monitor
             .listed_clusters(operator, cluster, &SNAPSHOTS, database)
             .await?;
-        let page: Page<SnapshotRow> = SNAPSHOTS.page(database, &clusters, after, limit).await?;
+        let mut page: Page<SnapshotRow> = SNAPSHOTS.page(database, &clusters, after, limit).await?;
+        let listed: BTreeSet<ClusterName> = page
+            .items
+            .iter()
+            .map(|(Json(snapshot), _)| snapshot.cluster.clone())
+            .collect();
+        if self.check_briefly(listed).await {
+            page = SNAPSHOTS.page(database, &clusters, after, limit).await?;
+        }
         Ok(page.map(|row| self.shown(with_file(row))))
     }
 
@@ -379,7 +407,11 @@ impl Snapshots {
     /// `NotFound` also for snapshots of clusters that `operator` may not see; `Store`.
     pub async fn get(&self, operator: &Operator, id: &str) -> Result<Snapshot> {
         let found = self.snapshot_table.by_id(id).await?;
-        let seen = found.filter(|snapshot| self.monitor.sees(operator, &snapshot.cluster));
+        let mut seen = found.filter(|snapshot| self.monitor.sees(operator, &snapshot.cluster));
+        let cluster = BTreeSet::from_iter(seen.as_ref().map(|snapshot| snapshot.cluster.clone()));
+        if self.check_briefly(cluster).await {
+            seen = self.snapshot_table.by_id(id).await?;
+        }
         seen.map(|snapshot| self.shown(snapshot))
             .ok_or_else(|| ControlError::not_found("snapshot", id))
     }

@@ -160,9 +160,14 @@ const fn kind(snapshot: &SnapshotResponse) -> &'static str {
 }
 
 fn verified(snapshot: &SnapshotResponse) -> &'static str {
+    let copies = || snapshot.copies.iter();
+    let stored = || copies().filter(|copy| copy.state == CopyState::Stored);
+    let exists = snapshot.here || stored().next().is_some();
     if snapshot.foreign {
         "unknown key"
-    } else if !snapshot.copies.is_empty() && snapshot.copies.iter().all(|copy| copy.unread) {
+    } else if !exists && copies().any(|copy| copy.state.is_lost()) {
+        "lost"
+    } else if exists && !snapshot.here && stored().all(|copy| copy.unread) {
         "signature only"
     } else if snapshot.sha256.is_some() {
         "yes"

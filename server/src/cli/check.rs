@@ -13,10 +13,15 @@ use futures::future::join_all;
 use line::{CheckLine, CheckMark};
 use quorate_control::{
     ClusterDiagnosis, ControlError, DataVersion, NotificationReceiver, OfflineReadiness,
-    ReadinessSettings, StorageSettings, diagnose, unreadable_work, unusual_join_rules,
+    ReadinessSettings, SnapshotSchedule, StorageSettings, diagnose, unreadable_work,
+    unusual_join_rules,
 };
 use quorate_ctl::{Exit, output};
-use quorate_model::{ClusterReadiness, ReadinessCode, ReadinessState};
+use quorate_domain::text::snapshots_unencrypted;
+use quorate_model::{
+    Capability, ClusterReadiness, IssueCode, ReadinessCode, ReadinessState,
+    capability::keeps_snapshots,
+};
 use serde::Deserialize;
 use serde_json::json;
 use service::{InstalledService, UNIT};
@@ -91,7 +96,13 @@ impl CheckArgs {
         serve::identity(&configuration)?;
         notifications::receivers(&configuration.notify)?;
         reload::connect(&configuration, |_| None)?;
-        Ok(self.print(certificate_line(&configuration).as_slice()))
+        let mut lines = Vec::from_iter(certificate_line(&configuration));
+        for cluster in &configuration.clusters {
+            // It does not prevent a start.
+            let mark = CheckMark::Warning;
+            lines.extend(unencrypted_line(mark, &configuration, cluster, &[]));
+        }
+        Ok(self.print(&lines))
     }
 
     fn run_as(&self, service: &InstalledService) -> anyhow::Result<Exit> {
@@ -220,7 +231,14 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
         .zip(&setups)
         .zip(&diagnoses.clusters)
     {
-        let own = cluster_lines(cluster, diagnosis);
+        let mut own = cluster_lines(cluster, diagnosis);
+        let capabilities = &diagnosis.observation.capabilities;
+        own.extend(unencrypted_line(
+            CheckMark::Failure,
+            configuration,
+            cluster,
+            capabilities,
+        ));
         // A problem comes first, and would be repeated as the cause.
         let has_problem = own.iter().any(|line| line.result == CheckMark::Failure);
         lines.extend(own);
@@ -273,6 +291,23 @@ fn readiness_line(cluster: &str, readiness: &ClusterReadiness) -> Option<CheckLi
     let hint = format!("`quorate ctl readiness {cluster}` prints the steps.");
     let line = CheckLine::new(CheckMark::Warning, cluster, causes.trim());
     (!causes.is_empty()).then(|| line.with_code("readiness").with_hint(Some(&hint)))
+}
+
+/// The storages that get no snapshots of the cluster, because those would be in plain text.
+fn unencrypted_line(
+    mark: CheckMark,
+    configuration: &Configuration,
+    cluster: &ConfiguredCluster,
+    capabilities: &[Capability],
+) -> Option<CheckLine> {
+    let registration = &cluster.registration;
+    let storages = SnapshotSchedule::refused_storages(&configuration.schedules, registration);
+    if storages.is_empty() || keeps_snapshots(registration.kind, capabilities) {
+        return None;
+    }
+    let statement = snapshots_unencrypted(registration, &storages);
+    let line = CheckLine::of_statement(mark, cluster.name(), statement);
+    Some(line.with_code(IssueCode::SnapshotUnencrypted.as_str()))
 }
 
 fn certificate_line(configuration: &Configuration) -> Option<CheckLine> {

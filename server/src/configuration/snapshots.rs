@@ -30,6 +30,7 @@ struct ScheduleSection {
     storage: Vec<String>,
     keep: Option<KeepSection>,
     encrypt_to: Vec<String>,
+    allow_unencrypted: bool,
     alert_after: Option<TimeSpan>,
     restore_test_within: Option<TimeSpan>,
 }
@@ -198,6 +199,7 @@ impl ScheduleSection {
             storage: self.storage,
             keep: self.keep.map(KeepRule::from),
             encrypt_to: self.encrypt_to,
+            allow_unencrypted: self.allow_unencrypted,
             alert_after_ms: self.alert_after.map(|span| span.ms),
             restore_test_within_ms: self.restore_test_within.map(|span| span.ms),
         })

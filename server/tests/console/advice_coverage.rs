@@ -60,7 +60,7 @@ fn issues() -> Vec<String> {
         MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused, ApprovalNeeded, WorkUnreadable,
         PolicyActs, PolicyWaits, PolicyConflict,
         CannotRestart, ProductsDiffer, RaftAddressUnreachable, LinkDown,
-        SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, AuditRefuses,
+        SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, SnapshotUnencrypted, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, BackupFails, DiskFull, NotificationFails,
         CredentialUnreadable, ConfigurationRejected, RestartNeeded,
         DataDamaged, DataFileReplaced, DatabaseDown, RestoreTestFailed, RestoreTestOverdue,

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use quorate_test_base::{postgres::PostgresServer, wait};
-use quorate_test_console::program::Program;
+use quorate_test_console::{object_storage::new_identity, program::Program};
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -123,7 +123,9 @@ async fn each_step_completes_its_line() {
         .unwrap();
     assert_eq!(all["items"][0]["cluster"], "sim.eu");
     assert_eq!(all["items"][0]["items"][5]["state"], "not_applicable");
-    let messages = received.lock().unwrap().clone();
+    let mut messages = received.lock().unwrap().clone();
+    // The emptied file is an issue.
+    messages.retain(|(_, message)| !message.to_string().contains("missing or damaged"));
     assert_eq!(messages.len(), 1, "only the test: {messages:?}");
 }
 
@@ -215,8 +217,10 @@ async fn with_postgresql_a_storage_comes_before_the_schedule() {
         .reconfigure(&format!("{configuration}{storage}\n"))
         .await;
     let line = await_line(&server, "snapshot", "missing").await;
-    assert!(line.to_string().contains("plain text"), "{line}");
-    assert!(shell(&server, command(&line), "").await);
+    assert!(!shell(&server, command(&line), "").await);
+    let key = new_identity(Path::new(&server.path("snapshots.key")));
+    let script = format!("AGE_PUBLIC_KEY={key}\n{}", command(&line));
+    assert!(shell(&server, &script, "").await);
     let line = await_line(&server, "snapshot", "ready").await;
     assert!(line.to_string().contains("in snapshots"), "{line}");
 }

@@ -13,7 +13,7 @@ use quorate_test_console::{
 const STORAGE: &str = "[[storage]]\nname = \"local\"\nurl = \"file:///srv/backups\"\n";
 const SCHEDULE: &str = "[[snapshots.schedules]]\nname = \"nightly\"\nclusters = [\"sim\"]\n\
     cron = \"30 2 * * *\"\ntime_zone = \"Europe/Berlin\"\nstorage = [\"local\"]\n\
-    keep = { last = 4, monthly = 12 }\nrestore_test_within = \"8d\"\n";
+    keep = { last = 4, monthly = 12 }\nrestore_test_within = \"8d\"\nallow_unencrypted = true\n";
 const RESTORE_TESTS: &str = "/api/v1/clusters/sim/restore-tests";
 
 fn parse(text: &str) -> Result<Configuration, Vec<String>> {

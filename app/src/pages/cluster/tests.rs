@@ -111,7 +111,7 @@ fn figures_explain_unknown_values() {
     let html = key_figures(view);
     for text in [
         "Too few voters respond.",
-        "Quorate has not taken one yet",
+        "Quorate has no good snapshot",
         "3 of 5",
     ] {
         assert!(html.contains(text), "{text} is missing: {html}");

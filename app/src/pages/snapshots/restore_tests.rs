@@ -5,7 +5,7 @@ use quorate_model::{ClusterName, ClusterSummary, IssueCode};
 
 use super::{TagLabel, fact_list, tag, with_age};
 use crate::{
-    api::snapshots::{RestoreState, RestoreTestRow},
+    api::snapshots::{RestoreState, RestoreTestRow, SnapshotRow},
     base::{path, with_query},
     components::{panel::Panel, tags::Tone},
     words::snapshots as words,
@@ -61,12 +61,19 @@ pub(super) const fn label(state: RestoreState) -> TagLabel {
     }
 }
 
-/// The result and its age, as a link to the details.
-pub(super) fn cell(test: &RestoreTestRow) -> AnyView {
-    let result = tag(label(test.state));
+/// For the row of `snapshot`. If `test` is its own, the result and its age, as a link to the details.
+pub(super) fn cell(test: &RestoreTestRow, snapshot: Option<&SnapshotRow>) -> AnyView {
     let Some(at) = test.at else {
-        return result;
+        return tag(label(test.state));
     };
+    if test.snapshot.as_ref() != snapshot.map(|snapshot| &snapshot.id) {
+        let own = snapshot.map(|snapshot| match snapshot.restore_state {
+            RestoreState::Untested => TagLabel::new(Tone::Plain, words::NOT_TESTED),
+            state => label(state),
+        });
+        return own.map(tag).into_any();
+    }
+    let result = tag(label(test.state));
     let query = [("cluster", test.cluster.to_string())];
     let link = with_query(&path("/snapshots"), &query) + "#restore-test";
     with_age(view! { <a href=link>{result}</a> }.into_any(), at)

@@ -211,3 +211,21 @@ fn safety_copy_is_labelled() {
     let html = page(AccessRole::Admin, &snapshots);
     assert_eq!(html.matches(words::SAFETY_COPY).count(), 1, "{html}");
 }
+
+#[test]
+fn row_shows_only_the_test_of_its_own_snapshot() {
+    let clusters = clusters(&[sample::healthy("blue")]);
+    let table = |id: &str| {
+        let test = tested("blue", Kind::Etcd, Some(RestoreLevel::Loads), 30);
+        let overview = SnapshotOverview {
+            snapshots: vec![snapshot(id, "blue", 20, true)],
+            restore_tests: Vec::from_iter(test),
+            ..SnapshotOverview::default()
+        };
+        html(|| newest_table(&clusters, &overview))
+    };
+    assert!(table("s-1").contains(words::PASSED));
+    let other = table("s-2");
+    assert!(!other.contains(words::PASSED), "{other}");
+    assert!(other.contains(words::NOT_TESTED), "{other}");
+}

@@ -99,6 +99,7 @@ fn with_schedule(directory: &Path, mut settings: Settings) -> Settings {
             ..KeepRule::default()
         }),
         encrypt_to: Vec::new(),
+        allow_unencrypted: true,
         alert_after_ms: None,
         restore_test_within_ms: None,
     }];

@@ -18,7 +18,7 @@ use quorate_model::{
 use quorate_object_storage::{SnapshotName, Storage, StorageSettings};
 use serde_json::json;
 
-use super::{Occasion, Reading, Rules};
+use super::{Occasion, Reading, Rules, settings::accepts_unencrypted};
 use crate::{Result, Snapshot, SnapshotCopy, SnapshotSchedule, Snapshots, monitor::ClusterMonitor};
 
 impl Snapshots {
@@ -47,6 +47,17 @@ impl Snapshots {
         Ok(())
     }
 
+    /// Whether the file of the snapshot is in plain text, and must not go to this storage.
+    pub(super) fn is_refused(&self, snapshot: &Snapshot, storage: &str) -> bool {
+        let settings = self.settings.get();
+        let monitor = self.monitor.clusters.get(&snapshot.cluster);
+        let is_accepted = monitor.is_some_and(|monitor| {
+            accepts_unencrypted(&settings.schedules, &monitor.registration(), storage)
+        });
+        snapshot.encrypted.is_none() && !is_accepted
+    }
+
+    /// The only way of a snapshot into a storage, whoever has asked for it.
     async fn store(&self, snapshot: &Snapshot, storage: &str) -> Result<(), String> {
         let settings = self.settings.get();
         let scope = self.monitor.scope(&snapshot.cluster);
@@ -55,6 +66,11 @@ impl Snapshots {
         let settings = settings.ok_or("the storage is no longer configured for this cluster")?;
         let source = self.file_to_hand_out(snapshot).zip(snapshot.manifest());
         let (file, manifest) = source.ok_or("the file of the snapshot is not available")?;
+        if self.is_refused(snapshot, storage) {
+            let why = "it has all data in plain text, so a schedule with this storage needs \
+                       encrypt_to or allow_unencrypted";
+            return Err(why.to_owned());
+        }
         let sign = |text: &str| self.sign(text);
         let connected = settings.connect().map_err(|error| error.to_string())?;
         let saved = connected.save_snapshot(file, &manifest, sign);
@@ -99,6 +115,12 @@ impl Snapshots {
             if !newly.is_empty() {
                 self.record_late_copies(&snapshot, &newly).await?;
                 self.tidy(&monitor, Occasion::Routine).await;
+            } else if before
+                .iter()
+                .zip(&snapshot.copies)
+                .any(|(before, now)| before.error != now.error)
+            {
+                self.update_status(&monitor).await?;
             }
         }
         self.encrypt_unlisted_files().await

@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 
 use quorate_domain::snapshots::PastSnapshot;
-use quorate_model::{ChangeId, ClusterName, CopyState, RestoreTest, SnapshotOrigin, Timestamp};
+use quorate_model::{
+    ChangeId, ClusterName, CopyState, DATA_DIRECTORY_COPY, RestoreTest, SnapshotOrigin, Timestamp,
+};
 use quorate_object_storage::{Digest, Signature, SnapshotManifest, StoredSnapshot};
 use serde::{Deserialize, Serialize};
 
@@ -36,7 +38,7 @@ pub struct Snapshot {
     /// `None` unless this installation has taken it with `encrypt_to`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) keys: Option<SnapshotKeys>,
-    /// Whether this machine has the content for download.
+    /// Whether this machine has the content for download. False for a damaged file.
     pub here: bool,
     /// No key of this installation has signed it. Quorate neither relies on it nor deletes it.
     pub foreign: bool,
@@ -44,7 +46,7 @@ pub struct Snapshot {
     pub held: bool,
     /// An administrator has ended that.
     pub released: bool,
-    /// In object storage.
+    /// In object storage. Also has the file on this machine while that is lost, as [`DATA_DIRECTORY_COPY`].
     pub copies: Vec<SnapshotCopy>,
     /// Its newest restore test. It has a row of its own, and is added when snapshots are listed.
     pub restore_test: Option<RestoreTest>,
@@ -122,6 +124,16 @@ impl Snapshot {
     pub(crate) fn content(&self) -> Option<Digest> {
         let (bytes, sha256) = self.bytes.zip(self.sha256.clone())?;
         Some(Digest { bytes, sha256 })
+    }
+
+    /// What the file on this machine must have.
+    pub(crate) fn file_digest(&self) -> Option<Digest> {
+        self.encrypted.clone().or_else(|| self.content())
+    }
+
+    /// `None` unless the file on this machine is missing or damaged.
+    pub(crate) fn lost_file(&self) -> Option<&SnapshotCopy> {
+        self.copy(DATA_DIRECTORY_COPY)
     }
 
     /// Describes the file on this machine.

@@ -214,7 +214,10 @@ impl Snapshots {
                 return Ok(());
             };
             (snapshot.file, snapshot.encrypted) = Some(written).unzip();
+            // A check that has read the row before must still find the plain file.
+            let _one = self.file_checks.lock(&snapshot.cluster).await;
             self.snapshot_table.update_file(snapshot).await?;
+            self.file_checks.forget(&plain);
         }
         match tokio::fs::remove_file(&plain).await {
             Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
@@ -286,11 +289,13 @@ impl Snapshots {
         draft.cluster = Some(snapshot.cluster.clone());
         draft.change = Some(snapshot.change.clone());
         self.core.log.append(draft).await?;
+        let _one = self.file_checks.lock(&snapshot.cluster).await;
         if let Err(error) = tokio::fs::remove_file(&file).await {
             tracing::error!(%error, file = %file.display(), "cannot remove a snapshot");
             self.local.stuck.lock().insert(file);
             return Ok(());
         }
+        self.file_checks.forget(&file);
         remove_manifest(&self.file_named(&snapshot.cluster, &snapshot.id)).await;
         self.snapshot_table.update_file(&snapshot).await
     }

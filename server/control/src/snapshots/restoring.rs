@@ -2,6 +2,7 @@
 //! was uploaded or downloaded for that is in plain text, and stays only while its plan is open.
 
 use std::{
+    collections::BTreeSet,
     io,
     path::{Path, PathBuf},
 };
@@ -19,11 +20,12 @@ use crate::{ControlError, Result, Snapshot, Snapshots, base::new_id, monitor::Cl
 const STAGED: &str = "restore";
 
 impl Snapshots {
-    /// Newest first.
+    /// Newest first. Waits until the files that have changed are checked.
     pub(crate) async fn restorable(
         &self,
         cluster: &ClusterName,
     ) -> Result<Vec<RestorableSnapshot>> {
+        self.check_clusters(BTreeSet::from([cluster.clone()])).await;
         let snapshots = self.snapshot_table.of_cluster(cluster).await?;
         let existing = snapshots.into_iter().filter(Snapshot::exists);
         Ok(existing.filter_map(restorable).collect())
@@ -39,26 +41,11 @@ impl Snapshots {
             .get()
             .readiness_facts(cluster.scope().get(), self.local.needs_storage());
         facts.are_listed = true;
-        let recent = self
+        let newest = self
             .summaries
             .lock()
             .get(cluster.name())
-            .map(|summary| summary.recent.clone());
-        let newest = recent.into_iter().flatten().find_map(|mut snapshot| {
-            // Somebody may have deleted or cut off the file.
-            let size = snapshot
-                .file
-                .as_ref()
-                .and_then(|file| file.metadata().ok())
-                .map(|file| file.len());
-            snapshot.here &= size
-                == snapshot
-                    .encrypted
-                    .as_ref()
-                    .map(|digest| digest.bytes)
-                    .or(snapshot.bytes);
-            snapshot.exists().then_some(snapshot)
-        });
+            .and_then(|summary| summary.recent.first().cloned());
         if let Some(newest) = &newest {
             let unlisted = self.unlisted.lock();
             facts.is_verified = newest.here;

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::Mutex;
 use quorate_domain::{readiness::SnapshotFacts, text::listed};
-use quorate_model::{ClusterName, ClusterSelector, KeepRule, Timestamp};
+use quorate_model::{ClusterName, ClusterSelector, KeepRule, Registration, Timestamp};
 use quorate_object_storage::StorageSettings;
 use quorate_schedule::{Schedule, ScheduleProgress};
 use serde::{Deserialize, Serialize};
@@ -24,6 +24,8 @@ pub struct SnapshotSchedule {
     pub keep: Option<KeepRule>,
     /// Public keys of age.
     pub encrypt_to: Vec<String>,
+    /// Its storages may get snapshots that neither a key nor a seal protects.
+    pub allow_unencrypted: bool,
     pub alert_after_ms: Option<u64>,
     pub restore_test_within_ms: Option<u64>,
 }
@@ -33,6 +35,39 @@ impl SnapshotSchedule {
         let (cluster, tags) = scope;
         self.selector.covers(cluster, tags)
     }
+
+    /// The storages of the cluster's `schedules` that get no snapshots, because those would be in plain text.
+    #[must_use]
+    pub fn refused_storages(schedules: &[Self], cluster: &Registration) -> Vec<String> {
+        let own = || of_cluster(schedules, cluster);
+        if own().any(|schedule| !schedule.encrypt_to.is_empty()) {
+            return Vec::new();
+        }
+        let storages = own().flat_map(|schedule| &schedule.storage);
+        distinct_names(storages.filter(|name| !accepts_unencrypted(schedules, cluster, name)))
+    }
+}
+
+fn of_cluster<'a>(
+    schedules: &'a [SnapshotSchedule],
+    cluster: &'a Registration,
+) -> impl Iterator<Item = &'a SnapshotSchedule> {
+    schedules
+        .iter()
+        .filter(move |schedule| schedule.selector.covers(&cluster.name, &cluster.tags))
+}
+
+/// Whether a storage may get a snapshot of the cluster that Quorate has not encrypted. A seal has encrypted it
+/// already. Otherwise the permission is only for the clusters and the storages of the schedule that gives it.
+pub(super) fn accepts_unencrypted(
+    schedules: &[SnapshotSchedule],
+    cluster: &Registration,
+    storage: &str,
+) -> bool {
+    cluster.kind.recovery_procedure().has_seal()
+        || of_cluster(schedules, cluster).any(|schedule| {
+            schedule.allow_unencrypted && schedule.storage.iter().any(|name| name == storage)
+        })
 }
 
 /// What Quorate remembers of a schedule.
@@ -178,6 +213,7 @@ mod tests {
             storage: vec![storage.to_owned()],
             keep: Some(KeepRule::default()),
             encrypt_to: Vec::new(),
+            allow_unencrypted: false,
             alert_after_ms: None,
             restore_test_within_ms: None,
         }

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
     sync::Arc,
 };
 
@@ -10,13 +11,15 @@ use quorate_model::{
     ClusterName, CopyState, HeldSnapshots, RestoreTest, SnapshotStatus, Timestamp,
 };
 
-use super::histories::held_snapshots;
+use super::{histories::held_snapshots, settings::distinct_names};
 use crate::{Result, Snapshot, SnapshotSchedule, Snapshots, monitor::ClusterMonitor};
 
 /// A first failure is repeated after a minute, and not worth an alarm.
 const REPORTED_ATTEMPTS: u32 = 2;
-/// How long lost copies are an issue: longer than a weekend.
+/// How long lost copies are an issue while another snapshot exists: longer than a weekend.
 const LOST_REPORTED_MS: u64 = 3 * 24 * 3_600_000;
+/// Without `alert_after`, a schedule is late this long after the second run that has brought no good snapshot.
+const RUN_TAKES_MS: u64 = 3_600_000;
 
 /// Snapshots in the trend of a cluster.
 const RECENT: usize = 14;
@@ -27,6 +30,8 @@ pub(crate) struct Summary {
     /// The newest snapshots that exist and that decisions rely on, newest first.
     pub(super) recent: Vec<Snapshot>,
     pub(super) held: Vec<HeldSnapshots>,
+    /// All that the data directory should have.
+    pub(super) files: Vec<PathBuf>,
     /// Newest first.
     pub(super) restore_tests: Vec<RestoreTest>,
     /// The IDs that the next run of each schedule deletes.
@@ -41,6 +46,10 @@ impl Snapshots {
         let tests = self.snapshot_table.restore_tests(monitor.name()).await?;
         let test_status = self.restore_test_status(monitor, &tests);
         let held = held_snapshots(&snapshots);
+        let files: Vec<PathBuf> = snapshots
+            .iter()
+            .filter_map(|snapshot| snapshot.file.clone())
+            .collect();
         // One from the future was taken while the clock was wrong, and would hide that newer ones are missing.
         let now = self.core.now();
         snapshots.retain(|snapshot| !snapshot.foreign && snapshot.at <= now);
@@ -55,16 +64,16 @@ impl Snapshots {
         let sizes = snapshots
             .iter()
             .filter(|snapshot| history(snapshot) == present)
+            .filter(|snapshot| snapshot.exists() || snapshot.lost_file().is_none())
             .filter_map(|snapshot| snapshot.bytes)
             .take(1 + COMPARED_SIZES);
-        let copies = snapshots
-            .first()
-            .into_iter()
-            .flat_map(|snapshot| &snapshot.copies);
+        let newest = snapshots.iter().find(|snapshot| snapshot.exists());
+        let copies = newest.into_iter().flat_map(|snapshot| &snapshot.copies);
         let stored = copies.filter(|copy| copy.state == CopyState::Stored);
         let mut status = SnapshotStatus {
             sizes: sizes.collect(),
             stored_in: stored.map(|copy| copy.storage.clone()).collect(),
+            refused_storages: self.refused_storages(monitor, snapshots.first()),
             ..SnapshotStatus::default()
         };
         self.add_schedules(monitor, &snapshots, &mut status);
@@ -77,6 +86,8 @@ impl Snapshots {
                 .into_iter()
                 .flat_map(|snapshot| &snapshot.copies);
             storages.extend(copies.map(|copy| copy.storage.clone()));
+            // These have an issue of their own, with other advice.
+            storages.retain(|storage| !status.refused_storages.contains(storage));
             let failed = storages
                 .iter()
                 .find_map(|storage| failed_copy(&snapshots, storage));
@@ -101,6 +112,7 @@ impl Snapshots {
                 .cloned()
                 .collect(),
             held,
+            files,
             restore_tests: tests,
             to_delete: to_delete.collect(),
         };
@@ -111,14 +123,29 @@ impl Snapshots {
             let memory = &mut monitor.state.write().memory;
             memory.snapshots = status;
             memory.restore_tests = test_status;
-            memory.last_snapshot_at = snapshots
-                .iter()
-                .find(|snapshot| snapshot.exists())
-                .map(|snapshot| snapshot.at);
+            memory.last_snapshot_at = newest.map(|snapshot| snapshot.at);
         }
         monitor.tick();
         self.core.tick();
         Ok(())
+    }
+
+    /// Those of the schedules, and those that only the request for the `newest` snapshot has named.
+    fn refused_storages(&self, monitor: &ClusterMonitor, newest: Option<&Snapshot>) -> Vec<String> {
+        let settings = self.settings.get();
+        let mut names =
+            SnapshotSchedule::refused_storages(&settings.schedules, &monitor.registration());
+        // Otherwise the file is encrypted before the next attempt.
+        if let Some(newest) = newest.filter(|newest| newest.here && self.may_hand_out(newest)) {
+            let scope = monitor.scope();
+            for storage in settings.storages_for(scope.get()) {
+                let name = &storage.name;
+                if newest.has_copy(name, CopyState::Pending) && self.is_refused(newest, name) {
+                    names.push(name.clone());
+                }
+            }
+        }
+        distinct_names(&names)
     }
 
     /// A storage that should have snapshots of the cluster but could not be listed, and why.
@@ -147,6 +174,7 @@ impl Snapshots {
         let now = self.core.now();
         let states = settings.states.lock();
         let mut limits = Vec::new();
+        let mut default_limits = Vec::new();
         for schedule in self.settings.get().covering(monitor.scope().get()) {
             let state = states.get(&schedule.name);
             if state.is_some_and(|state| !state.is_paused) {
@@ -158,6 +186,10 @@ impl Snapshots {
                 .filter(|since| *since <= now);
             let good_at = newest_good(snapshots, schedule).max(since);
             limits.extend(good_at.zip(schedule.alert_after_ms));
+            // Without progress, the schedule does not run for this cluster.
+            if schedule.alert_after_ms.is_none() && progress.is_some() {
+                default_limits.extend(good_at.and_then(|at| default_limit(schedule, at)));
+            }
             let failed = progress.and_then(|progress| progress.failed.as_ref());
             let failed = failed.filter(|failed| failed.attempts >= REPORTED_ATTEMPTS);
             let error = failed.map(|failed| failed.error.clone());
@@ -165,15 +197,27 @@ impl Snapshots {
         }
         let first_late = limits.into_iter().min_by_key(|(at, ms)| at.plus_ms(*ms));
         (status.good_at, status.alert_after_ms) = first_late.unzip();
+        status.default_limit = default_limits
+            .into_iter()
+            .min_by_key(|(at, ms)| at.plus_ms(*ms));
     }
+}
+
+/// `good_at`, and how long after it the schedule is late. Planned times may have any distance, as over a weekend.
+fn default_limit(schedule: &SnapshotSchedule, good_at: Timestamp) -> Option<(Timestamp, u64)> {
+    let timing = &schedule.timing;
+    let second = timing.next(timing.next(good_at)?)?;
+    let limit_ms = second.since(good_at) + timing.jitter_ms() + RUN_TAKES_MS;
+    Some((good_at, limit_ms))
 }
 
 fn add_lost(snapshots: &[Snapshot], now: Timestamp, status: &mut SnapshotStatus) {
     let mut storages = BTreeSet::new();
+    let is_all_lost = !snapshots.iter().any(Snapshot::exists);
     for snapshot in snapshots {
         let lost = snapshot.copies.iter().filter(|copy| {
             let is_recent = |at| now.since(at) < LOST_REPORTED_MS;
-            copy.state.is_lost() && copy.failed_at.is_some_and(is_recent)
+            copy.state.is_lost() && (is_all_lost || copy.failed_at.is_some_and(is_recent))
         });
         let lost: Vec<String> = lost.map(|copy| copy.storage.clone()).collect();
         status.lost += u64::from(!lost.is_empty());
@@ -188,7 +232,7 @@ fn newest_good(snapshots: &[Snapshot], schedule: &SnapshotSchedule) -> Option<Ti
     let is_good = |snapshot: &&Snapshot| {
         let has_reached = |storage: &String| snapshot.has_copy(storage, CopyState::Stored);
         // Without a digest, the cluster keeps the snapshot itself.
-        snapshot.sha256.is_none() || schedule.storage.iter().all(has_reached)
+        snapshot.sha256.is_none() || (snapshot.exists() && schedule.storage.iter().all(has_reached))
     };
     snapshots.iter().find(is_good).map(|snapshot| snapshot.at)
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use quorate_database::{Query, query, query_as};
-use quorate_model::{ClusterName, RestoreTest};
+use quorate_model::{ClusterName, DATA_DIRECTORY_COPY, RestoreTest};
 
 use super::{ScheduleState, restore_tests::with_test};
 use crate::{ControlError, Database, Json, Result, Snapshot, SnapshotCopy, base::list::List};
@@ -28,10 +28,11 @@ const KEPT_RESTORE_TESTS: u32 = 100;
 
 pub(super) type SnapshotRow = (Json<Snapshot>, Option<String>);
 
-/// The snapshot, with whether its file exists now.
+/// The snapshot, with whether its file exists now and has passed its last check.
 pub(super) fn with_file(row: SnapshotRow) -> Snapshot {
     let mut snapshot = with_path(row);
-    snapshot.here = snapshot.file.as_deref().is_some_and(Path::is_file);
+    snapshot.here =
+        snapshot.lost_file().is_none() && snapshot.file.as_deref().is_some_and(Path::is_file);
     snapshot
 }
 
@@ -90,6 +91,24 @@ impl SnapshotTable {
                     Some(known) => known.clone_from(copy),
                     None => saved.copies.push(copy.clone()),
                 }
+                Some(saved)
+            },
+        )
+        .await
+    }
+
+    /// Saves that the file on this machine is missing or damaged, or with `None` that it is not.
+    pub(crate) async fn set_lost_file(&self, id: &str, lost: Option<SnapshotCopy>) -> Result<()> {
+        self.edit_each(
+            "updating a snapshot",
+            &[(id, lost)],
+            |(id, _)| *id,
+            |(_, lost), saved| {
+                let mut saved = saved?;
+                saved
+                    .copies
+                    .retain(|copy| copy.storage != DATA_DIRECTORY_COPY);
+                saved.copies.extend(lost.clone());
                 Some(saved)
             },
         )

@@ -14,7 +14,7 @@ use crate::{
     audit_signed::{keys, verified},
     fixture::{Fixture, WAIT_LIMIT, promote, session_of, source},
     maintenance::request,
-    snapshots::storage,
+    snapshots::{schedule, storage},
 };
 
 /// With its data in `data`, and a storage if there is a `folder`.
@@ -22,6 +22,7 @@ async fn start(cluster: SimulatedCluster, data: &Path, folder: Option<&Path>) ->
     Fixture::with(cluster, |settings| {
         settings.data_dir = data.to_owned();
         settings.storage = Vec::from_iter(folder.map(|folder| storage("backups", folder)));
+        settings.schedules = Vec::from_iter(folder.map(|_| schedule("nightly", "backups")));
     })
     .await
 }

@@ -126,6 +126,7 @@ pub fn schedule(name: &str, storage: &str) -> SnapshotSchedule {
             ..KeepRule::default()
         }),
         encrypt_to: Vec::new(),
+        allow_unencrypted: true,
         alert_after_ms: Some(3_600_000),
         restore_test_within_ms: None,
     }
@@ -465,4 +466,41 @@ async fn schedule_without_alert_after_is_late_after_two_missed_runs() {
     fixture
         .wait_for_view(|view| view.issue(IssueCode::SnapshotLate).is_none())
         .await;
+}
+
+#[tokio::test]
+async fn plain_text_reaches_only_the_storages_of_the_schedule_that_allows_it() {
+    let folders = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let names = ["allowed", "scheduled", "requested"];
+    let fixture = Fixture::with(SimulatedCluster::healthy(3, 1), |settings| {
+        let storages = names.iter().zip(&folders);
+        let storages = storages.map(|(name, folder)| storage(name, folder.path()));
+        settings.storage = storages.collect();
+        let strict = SnapshotSchedule {
+            allow_unencrypted: false,
+            ..schedule("strict", "scheduled")
+        };
+        let of_other_cluster = SnapshotSchedule {
+            selector: ClusterSelector::new(&["other"], &[]),
+            ..schedule("other", "requested")
+        };
+        settings.schedules = vec![schedule("lax", "allowed"), strict, of_other_cluster];
+    })
+    .await;
+    let before = issue(&fixture, IssueCode::SnapshotUnencrypted).await;
+    assert!(before.text.contains("in scheduled,"), "{before:?}");
+
+    let mut request = fixture.decided(&fixture.ada, &Action::Snapshot).await;
+    request.storage = Some(names.map(str::to_owned).to_vec());
+    let change = fixture.submit(&Action::Snapshot, &request).await.unwrap();
+    assert_eq!(fixture.ended(&change).await.state, ChangeState::Succeeded);
+    let snapshots = &fixture.control.snapshots;
+    snapshots.repeat_copies_for_tests().await.unwrap();
+    let has_objects =
+        |folder: &tempfile::TempDir| folder.path().join("snapshots").join(CLUSTER).exists();
+    assert_eq!(folders.each_ref().map(has_objects), [true, false, false]);
+    assert!(newest(&fixture).await.here);
+    let view = fixture.settled().await;
+    assert_eq!(view.snapshots.refused_storages, ["scheduled", "requested"]);
+    assert_eq!(view.issue(IssueCode::SnapshotFails), None);
 }

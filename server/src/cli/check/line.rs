@@ -2,7 +2,7 @@
 
 use quorate_ctl::{output, output::TerminalLine};
 use quorate_domain::text::work_unreadable;
-use quorate_model::{Issue, IssueCode, Severity, UnreadableWork};
+use quorate_model::{Issue, IssueCode, Severity, Statement, UnreadableWork};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +50,10 @@ impl CheckLine {
         } else {
             work.cluster.as_str()
         };
+        Self::of_statement(CheckMark::Failure, subject, statement)
+    }
+
+    pub fn of_statement(result: CheckMark, subject: &str, statement: Statement) -> Self {
         let steps = statement.next_steps.into_iter();
         Self {
             next_steps: steps
@@ -58,7 +62,7 @@ impl CheckLine {
                     command: step.command,
                 })
                 .collect(),
-            ..Self::new(CheckMark::Failure, subject, statement.text)
+            ..Self::new(result, subject, statement.text)
         }
     }
 

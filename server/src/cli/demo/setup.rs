@@ -133,6 +133,7 @@ fn schedule() -> anyhow::Result<SnapshotSchedule> {
             ..KeepRule::default()
         }),
         encrypt_to: Vec::new(),
+        allow_unencrypted: true,
         alert_after_ms: None,
         restore_test_within_ms: None,
     })

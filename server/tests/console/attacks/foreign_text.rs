@@ -60,7 +60,7 @@ async fn storage_response_is_reduced_to_status_and_code() {
     let site = Site::new(&format!(
         "[[storage]]\nname = \"s3\"\nurl = \"s3://backups\"\nendpoint = {url:?}\n\
          [[snapshots.schedules]]\nname = \"yearly\"\nclusters = [\"*\"]\ncron = \"0 0 1 1 *\"\n\
-         storage = [\"s3\"]\n"
+         storage = [\"s3\"]\nallow_unencrypted = true\n"
     ));
     let token = site.account("admin-1", AccessRole::Admin).await;
     let keys = "export AWS_ACCESS_KEY_ID=id AWS_SECRET_ACCESS_KEY=key";

@@ -104,7 +104,7 @@ async fn return_empty(restore: Restore, code: &str) {
         "[[clusters]]\nname = \"kv\"\nkind = \"etcd\"\nseeds = [{:?}]\n{}\
          [snapshots]\nkeep = 2\n\
          [[snapshots.schedules]]\nname = \"yearly\"\nclusters = [\"kv\"]\ncron = \"0 0 1 1 *\"\n\
-         storage = [\"backups\"]\nkeep = {{ last = 2 }}\n",
+         storage = [\"backups\"]\nkeep = {{ last = 2 }}\nallow_unencrypted = true\n",
         cluster.node("n1").client,
         storage.configuration()
     );

@@ -40,7 +40,7 @@ fn additions(number: usize, folder: &str) -> String {
          [[clusters]]\nname = \"{name}\"\nkind = \"etcd\"\nseeds = [\"http://127.0.0.1:{seconds}\"]\n\
          [[storage]]\nname = \"{name}\"\nurl = \"file://{folder}/{name}\"\n\
          [[snapshots.schedules]]\nname = \"{name}\"\nclusters = [\"real\"]\ncron = \"0 0 29 2 *\"\n\
-         storage = [\"{name}\"]\n\
+         storage = [\"{name}\"]\nallow_unencrypted = true\n\
          [[notify]]\nname = \"{name}\"\nto = \"webhook\"\nurl = \"http://127.0.0.1:1/\"\n",
         seconds = 10 + number % 7,
     )

@@ -42,6 +42,7 @@ async fn scheduled_snapshot(
         storage: vec!["backups".to_owned()],
         keep: Some(KeepRule::default()),
         encrypt_to: vec![new_identity(&identity)],
+        allow_unencrypted: false,
         alert_after_ms: None,
         restore_test_within_ms: None,
     };

@@ -203,7 +203,9 @@ async fn etcd_snapshot_loads_unless_it_is_damaged_or_of_another_cluster() {
     cluster.etcdctl(&["put", "city", "Utrecht"]).await;
     let storage = tempfile::tempdir().unwrap();
     let block = format!(
-        "kind = \"etcd\"\nseeds = [{:?}]\n[[storage]]\nname = \"backups\"\nurl = \"file://{}\"\n",
+        "kind = \"etcd\"\nseeds = [{:?}]\n[[storage]]\nname = \"backups\"\nurl = \"file://{}\"\n\
+         [[snapshots.schedules]]\nname = \"yearly\"\nclusters = [\"real\"]\ncron = \"0 0 1 7 *\"\n\
+         storage = [\"backups\"]\nallow_unencrypted = true\n",
         cluster.node("n1").client,
         storage.path().display()
     );

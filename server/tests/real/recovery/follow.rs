@@ -80,8 +80,10 @@ impl<M: Machines> Administrator<M> {
         let tables = format!(
             "[[storage]]\nname = \"backups\"\nurl = \"file://{}\"\n\
              [[snapshots.schedules]]\nname = \"nightly\"\nclusters = [\"real\"]\n\
-             cron = \"0 0 1 1 *\"\nstorage = [\"backups\"]\nencrypt_to = {recipients:?}\n",
-            storage.display()
+             cron = \"0 0 1 1 *\"\nstorage = [\"backups\"]\nencrypt_to = {recipients:?}\n\
+             allow_unencrypted = {}\n",
+            storage.display(),
+            recipients.is_empty()
         );
         let mut site = Site::start_with(machines, &tables).await;
         site.hooks.expects_leader = false;

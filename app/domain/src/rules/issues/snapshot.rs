@@ -1,6 +1,9 @@
-//! Issues about snapshots and their restore tests: late, failed, or much smaller than before.
+//! Issues about snapshots and their restore tests: late, failed, lost, unencrypted, or much smaller than before.
 
-use quorate_model::{Action, Issue, IssueCode, NextStep, RestoreFailure, Severity};
+use quorate_model::{
+    Action, DATA_DIRECTORY_COPY, Issue, IssueCode, NextStep, RestoreFailure, Severity,
+    capability::keeps_snapshots,
+};
 
 use super::issue;
 use crate::{
@@ -10,15 +13,22 @@ use crate::{
 
 pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     let snapshots = &status.memory.snapshots;
+    let registration = status.registration;
+    if !snapshots.refused_storages.is_empty()
+        && !keeps_snapshots(registration.kind, &status.observation.capabilities)
+    {
+        let statement = text::snapshots_unencrypted(registration, &snapshots.refused_storages);
+        let code = IssueCode::SnapshotUnencrypted;
+        found.push(issue(status, code, None, Severity::Critical, statement));
+    }
     let mut add =
         |code, statement| found.push(issue(status, code, None, Severity::Warning, statement));
     let take = || vec![NextStep::change(text::take_snapshot(), Action::Snapshot)];
-    if let (Some(alert_after), Some(good_at)) = (snapshots.alert_after_ms, snapshots.good_at) {
-        let age = status.now.since(good_at);
-        if age > alert_after {
-            let statement = text::snapshot_late(age, take());
-            add(IssueCode::SnapshotLate, statement);
-        }
+    let configured = snapshots.good_at.zip(snapshots.alert_after_ms);
+    let mut limits = configured.into_iter().chain(snapshots.default_limit);
+    if let Some((good_at, _)) = limits.find(|(good_at, ms)| status.now.since(*good_at) > *ms) {
+        let statement = text::snapshot_late(status.now.since(good_at), take());
+        add(IssueCode::SnapshotLate, statement);
     }
     if let Some(failure) = &snapshots.failure {
         let steps = if snapshots.is_copy_retried {
@@ -33,7 +43,13 @@ pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>
     }
     if snapshots.lost > 0 {
         let mut steps = take();
-        steps.push(NextStep::manual(text::check_storage_access()));
+        let places = &snapshots.lost_in;
+        if places.iter().any(|place| place != DATA_DIRECTORY_COPY) {
+            steps.push(NextStep::manual(text::check_storage_access()));
+        }
+        if places.iter().any(|place| place == DATA_DIRECTORY_COPY) {
+            steps.push(text::check_data_directory());
+        }
         let statement = text::snapshots_lost(snapshots.lost, &snapshots.lost_in, steps);
         add(IssueCode::SnapshotLost, statement);
     } else if let Some((storage, why)) = snapshots

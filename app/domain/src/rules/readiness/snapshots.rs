@@ -38,6 +38,11 @@ impl SnapshotFacts {
 impl<'a> ReadinessFacts<'a> {
     pub(super) fn snapshot(&self) -> Judged {
         self.require_downloads()?;
+        if let Some(issue) = self.view().issue(IssueCode::SnapshotUnencrypted)
+            && let Some(step) = issue.next_steps.first()
+        {
+            return Err(missing(issue.text.clone(), step.clone()));
+        }
         let status = &self.view().snapshots;
         if let Some(why) = &status.failure {
             let text = text::snapshot_fails(why, Vec::new()).text;

@@ -87,6 +87,7 @@ fn consequence(issue: &Issue, quorum: &Quorum, members: &[PictureMember]) -> Opt
         Code::ClusterReplaced => "Changes and snapshots are on hold.",
         Code::DataWentBack => "Writes may be missing.",
         Code::SnapshotLate | Code::SnapshotFails => "A restore may lose more writes than planned.",
+        Code::SnapshotUnencrypted => "New snapshots are only on Quorate's machine.",
         Code::SnapshotLost | Code::RestoreTestFailed | Code::RestoreTestOverdue => {
             "A restore may fail."
         }

@@ -1,8 +1,8 @@
 //! Issues about snapshots.
 
-use quorate_model::{NextStep, Statement};
+use quorate_model::{NextStep, Registration, Statement};
 
-use crate::text::{Platform, duration, listed, quoted, size};
+use crate::text::{Platform, duration, listed, quoted, readiness::encrypt_snapshots, size};
 
 #[must_use]
 pub fn snapshot_late(age_ms: u64, next_steps: Vec<NextStep>) -> Statement {
@@ -40,6 +40,22 @@ pub fn snapshots_lost(count: u64, storages: &[String], next_steps: Vec<NextStep>
         listed(storages)
     );
     Statement::new(text, next_steps)
+}
+
+#[must_use]
+pub fn check_data_directory() -> NextStep {
+    NextStep::manual(
+        "Check the disk of the data directory, and what changes files in its folder `snapshots`. If you have the original files, put them back.",
+    )
+}
+
+#[must_use]
+pub fn snapshots_unencrypted(registration: &Registration, storages: &[String]) -> Statement {
+    let text = format!(
+        "Quorate stores no snapshots in {}, because they have all data in plain text.",
+        listed(storages)
+    );
+    Statement::new(text, vec![encrypt_snapshots(registration, storages)])
 }
 
 #[must_use]

@@ -9,10 +9,12 @@ use quorate_model::{
 };
 
 use crate::text::{
-    PLACEHOLDER, POD_ADD_BLOCK, POD_RESTORE_TEST, Platform, command::argument, quoted,
+    PLACEHOLDER, POD_ADD_BLOCK, POD_RESTORE_TEST, Platform, command::argument, listed, quoted,
 };
 
 const REASON: &str = "--reason 'prepare for an emergency'";
+
+const CREATE_KEY: &str = "Run `age-keygen --output snapshots.key` on another machine, and keep that file: without it, the snapshots are lost.";
 
 /// The placeholders in scripts, and the key of `[clusters.hosts]` that fills each.
 const TEMPLATES: [(&str, &str); 4] = [
@@ -428,6 +430,18 @@ pub fn add_storage(registration: &Registration) -> NextStep {
     )
 }
 
+pub fn encrypt_snapshots(registration: &Registration, storages: &[String]) -> NextStep {
+    NextStep::command(
+        format!(
+            "{CREATE_KEY} Add its public key to a schedule of {} that stores in {}, and run `{}`. To store plain text on purpose, add `allow_unencrypted = true` instead.",
+            registration.name,
+            listed(storages),
+            reload(registration)
+        ),
+        format!("encrypt_to = [\"{PLACEHOLDER}PUBLIC_KEY\"]"),
+    )
+}
+
 pub fn add_schedule(registration: &Registration, storage: Option<&str>) -> NextStep {
     let name = registration.name.as_str();
     let schedule = block_name(registration, "every-6h");
@@ -439,20 +453,25 @@ pub fn add_schedule(registration: &Registration, storage: Option<&str>) -> NextS
             &format!("\nstorage = [\"{storage}\"]\nkeep = {{ last = 4, daily = 7, weekly = 4 }}");
     }
     let first = snapshot_command(name);
-    let warning = storage
-        .filter(|_| !registration.kind.recovery_procedure().has_seal())
-        .map(|storage| {
-            format!(" Unless you add `encrypt_to`, {storage} gets all data in plain text.")
-        })
-        .unwrap_or_default();
+    let needs_key = storage.is_some() && !registration.kind.recovery_procedure().has_seal();
     if Platform::current().is_pod() {
-        return NextStep::command(
-            format!("{POD_ADD_BLOCK} After the reload, run `{first}`.{warning}"),
-            block,
-        );
+        let mut text = format!("{POD_ADD_BLOCK} After the reload, run `{first}`.");
+        if needs_key {
+            block += &format!("\nencrypt_to = [\"{PLACEHOLDER}PUBLIC_KEY\"]");
+            text = format!("{CREATE_KEY} Fill in its public key. {text}");
+        }
+        return NextStep::command(text, block);
     }
+    let text = if needs_key {
+        block += "\nencrypt_to = [\"${AGE_PUBLIC_KEY:?}\"]";
+        format!(
+            "{CREATE_KEY} On Quorate's machine, set AGE_PUBLIC_KEY to its public key. Then add a schedule and take the first snapshot."
+        )
+    } else {
+        "On Quorate's machine, add a schedule and take the first snapshot.".to_owned()
+    };
     NextStep::command(
-        format!("On Quorate's machine, add a schedule and take the first snapshot.{warning}"),
+        text,
         add_file(registration, &format!("{name}.snapshots"), &block, &first),
     )
 }

@@ -33,7 +33,7 @@ fn scheduled_storage(name: &str, more: &str) -> String {
     format!(
         "[[storage]]\nname = {name:?}\nurl = \"file://DIR/{name}\"\n\
          [[snapshots.schedules]]\nname = {name:?}\nclusters = [{CLUSTER:?}]\n\
-         cron = \"0 0 1 * *\"\nstorage = [{name:?}]\n{more}\n"
+         cron = \"0 0 1 * *\"\nstorage = [{name:?}]\nallow_unencrypted = true\n{more}\n"
     )
 }
 

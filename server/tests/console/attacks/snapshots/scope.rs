@@ -14,7 +14,7 @@ async fn storage_of_another_team_is_invisible_and_unusable() {
         "{}[[storage]]\nname = {THEIRS:?}\nurl = \"file://DIR/second\"\n\
          clusters = [{OTHER_CLUSTER:?}]\n\
          [[snapshots.schedules]]\nname = \"theirs\"\nclusters = [{OTHER_CLUSTER:?}]\n\
-         cron = \"0 0 1 * *\"\nstorage = [{THEIRS:?}]\n",
+         cron = \"0 0 1 * *\"\nstorage = [{THEIRS:?}]\nallow_unencrypted = true\n",
         scheduled_storage("backups", "")
     );
     let server = machine.start(&text).await;

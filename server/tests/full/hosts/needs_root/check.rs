@@ -48,7 +48,7 @@ fn check_runs_as_service_and_its_advice_works() {
         &lab,
         "/etc/quorate/quorate.toml",
         "[[storage]]\nname = 'disk'\nurl = 'file:///srv/raft%20snapshots'\n\
-         [[snapshots.schedules]]\nname = 'yearly'\nclusters = ['*']\ncron = '0 0 1 7 *'\nstorage = ['disk']",
+         [[snapshots.schedules]]\nname = 'yearly'\nclusters = ['*']\ncron = '0 0 1 7 *'\nstorage = ['disk']\nallow_unencrypted = true",
     );
     run("sudo quorate reload");
     let snapshot = "schedule run yearly --reason test --wait";

@@ -5,6 +5,8 @@ use serde_json::Value;
 
 use crate::hosts::{lab::Lab, readiness::await_line, site::Site};
 
+const PUBLIC_KEY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+
 /// Does what the only step of `line` says, as a person on `ops` would.
 fn follow(site: &Site<'_>, line: &Value) {
     let [step] = &line["next_steps"].as_array().unwrap()[..] else {
@@ -19,7 +21,7 @@ fn follow(site: &Site<'_>, line: &Value) {
     else {
         site.paste(
             "ops",
-            &format!("WEBHOOK_URL=http://127.0.0.1:9000/\n{given}"),
+            &format!("WEBHOOK_URL=http://127.0.0.1:9000/ AGE_PUBLIC_KEY={PUBLIC_KEY}\n{given}"),
         );
         return;
     };
@@ -79,6 +81,13 @@ fn complete_settings(site: &Site<'_>, cluster: &str, unit: &str) {
     complete(site, cluster, "zone-loss", "unknown", "zones");
     await_line(site, cluster, "restore", "missing", "no snapshot");
     complete(site, cluster, "snapshot", "missing", "no snapshot");
+    if cluster == "etcd" {
+        // The lab does not have the secret key. Another test restores encrypted snapshots.
+        let plain = "s/^encrypt_to.*/allow_unencrypted = true/";
+        edit(site, "quorate.d/etcd.snapshots", plain);
+        let take = "snapshot etcd --reason drill --yes --wait";
+        site.lab.ctl(take).success();
+    }
 
     edit(site, file, "/^join_allowed/d");
     assert_refuses(site, replace, "join_allowed");
@@ -166,7 +175,7 @@ fn each_step_repairs_and_ready_clusters_recover() {
         lab.put(cluster, "late", "written");
     }
 
-    // The snapshots are those that the steps have taken.
+    // The snapshots are those that `complete_settings` has taken.
     site.run_for_each("recover CLUSTER --from-snapshot latest");
     site.assert_restored(&["h1", "h2", "h3"]);
     site.assert_members(&["h1", "h2", "h3"]);

@@ -60,7 +60,7 @@ fn restart_asks_for_the_sudo_password_and_unseal_keys() {
 #[test]
 fn pasted_scripts_restore_etcd_without_the_server() {
     let lab = healthy_lab("etcd-debian", "etcd");
-    lab.add_schedule(r#"clusters = ["etcd"]"#);
+    lab.add_schedule("clusters = [\"etcd\"]\nallow_unencrypted = true");
     lab.ctl("schedule run yearly --reason drill --wait")
         .success();
     lab.put("etcd", "late", "written");
