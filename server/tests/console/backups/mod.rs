@@ -1,5 +1,7 @@
 //! `quorate backup`, `quorate restore` and the table `[backup]`.
 
+mod erasure;
+mod trusted_keys;
 mod under_load;
 
 use std::{

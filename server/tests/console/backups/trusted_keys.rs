@@ -1,0 +1,122 @@
+//! Nothing is proved, installed or fetched by the key that it brings itself.
+
+use std::{fs, process::Command};
+
+use quorate::configuration::Configuration;
+use quorate_test_console::object_storage::store_snapshot;
+
+use super::Elsewhere;
+use crate::program::Site;
+
+const NO_TRUSTED_KEY: i32 = 9;
+
+/// Changes one byte of the report, and keeps all else.
+const ALTER_REPORT: &str = r#"
+import zipfile
+with zipfile.ZipFile("report.zip") as old, zipfile.ZipFile("altered.zip", "w", zipfile.ZIP_DEFLATED) as new:
+    new.comment = old.comment
+    for name in old.namelist():
+        content = old.read(name)
+        new.writestr(name, content + b" " if name.endswith(".pdf") else content)
+"#;
+
+#[test]
+fn backup_of_another_installation_needs_its_key_or_consent() {
+    let elsewhere = Elsewhere::new();
+    let [stranger, new, used] = [""; 3].map(Site::new);
+    elsewhere.token(&stranger, "stranger");
+    let back_up = "quorate backup --out file\nquorate audit key list > keys.txt";
+    elsewhere.expect(0, &stranger, back_up);
+    elsewhere.token(&used, "genuine");
+    elsewhere.expect(0, &used, "quorate audit checkpoint");
+
+    for site in [&new, &used] {
+        let refusal = elsewhere.expect(NO_TRUSTED_KEY, site, "quorate restore file");
+        assert!(refusal.contains("--no-key"), "{refusal}");
+    }
+    assert!(!new.data().exists());
+    let tokens = elsewhere.expect(0, &used, "quorate token list");
+    assert!(tokens.contains("genuine"), "{tokens}");
+
+    let printed = elsewhere.expect(0, &new, "quorate restore file --no-key");
+    assert!(!printed.contains("proved"), "{printed}");
+    let printed = elsewhere.expect(0, &used, "quorate restore file --key keys.txt");
+    assert!(printed.contains("proved"), "{printed}");
+}
+
+#[test]
+fn export_is_proved_only_with_a_trusted_key() {
+    let elsewhere = Elsewhere::new();
+    let site = Site::new("");
+    elsewhere.token(&site, "old");
+    let export = "quorate audit export --out log.tar\n\
+                  quorate audit export --format zip --out report.zip\n\
+                  quorate audit key list > keys.txt";
+    elsewhere.expect(0, &site, export);
+    let mut python = Command::new("python3");
+    python.current_dir(elsewhere.folder.path());
+    let altered = python.args(["-c", ALTER_REPORT]).status();
+    assert!(altered.unwrap().success());
+
+    let auditor = Site::new("");
+    for (machine, arguments, code, is_proved) in [
+        (&auditor, "log.tar", NO_TRUSTED_KEY, false),
+        (&auditor, "report.zip", NO_TRUSTED_KEY, false),
+        (&auditor, "altered.zip", NO_TRUSTED_KEY, false),
+        (&auditor, "log.tar --no-key", 0, false),
+        (&auditor, "report.zip --no-key", 0, false),
+        (&auditor, "altered.zip --no-key", 1, false),
+        (&auditor, "altered.zip --key keys.txt", 1, false),
+        (&auditor, "report.zip --key keys.txt", 0, true),
+        (&site, "report.zip", 0, true),
+    ] {
+        let verify = format!("quorate audit verify {arguments}");
+        let printed = elsewhere.expect(code, machine, &verify);
+        assert_eq!(printed.contains("proved"), is_proved, "{verify}: {printed}");
+    }
+}
+
+#[test]
+fn data_directory_is_proved_only_by_its_signing_key() {
+    let elsewhere = Elsewhere::new();
+    let [site, stranger] = [""; 2].map(Site::new);
+    for site in [&site, &stranger] {
+        elsewhere.token(site, "old");
+        elsewhere.expect(0, site, "quorate audit checkpoint");
+    }
+    let verify = format!("quorate audit verify {}", site.data().display());
+    assert!(elsewhere.expect(0, &site, &verify).contains("proved"));
+    let key = site.data().join("audit.key");
+    fs::copy(stranger.data().join("audit.key"), &key).unwrap();
+    assert!(elsewhere.expect(1, &site, &verify).contains("NOT PROVED"));
+    fs::remove_file(key).unwrap();
+    let printed = elsewhere.expect(NO_TRUSTED_KEY, &site, &verify);
+    assert!(!printed.contains("proved"), "{printed}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_of_another_installation_is_not_written_without_consent() {
+    let elsewhere = Elsewhere::new();
+    let site = Site::new(&elsewhere.storage());
+    let configuration = Configuration::read(&site.configuration()).unwrap();
+    let storage = configuration.storage[0].connect().unwrap();
+    fs::write(elsewhere.path("original"), "a snapshot").unwrap();
+    store_snapshot(&storage, "blue", "1", &elsewhere.path("original")).await;
+
+    let assert_refused = || {
+        for id in ["1", "latest"] {
+            let fetch = format!("quorate snapshot fetch {id} --out out");
+            let refusal = elsewhere.expect(NO_TRUSTED_KEY, &site, &fetch);
+            assert!(refusal.contains("--no-key"), "{refusal}");
+            assert!(!elsewhere.path("out").exists());
+        }
+    };
+    assert_refused();
+    // The new machine gets a key of its own.
+    elsewhere.token(&site, "new");
+    elsewhere.expect(0, &site, "quorate audit checkpoint");
+    assert_refused();
+    // The content is no snapshot of a backend, which is reported afterwards.
+    elsewhere.expect(1, &site, "quorate snapshot fetch 1 --out out --no-key");
+    assert_eq!(fs::read(elsewhere.path("out")).unwrap(), b"a snapshot");
+}
