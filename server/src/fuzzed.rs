@@ -2,11 +2,13 @@
 //! its corpus. Each returns whether it could parse the input. None may panic; the functions assert
 //! what must be true for any input.
 
-use std::io::Cursor;
+use std::io::{Cursor, Write as _};
 
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use flate2::{Compression, write::GzEncoder};
 use quorate_control::RoleMapping;
 use quorate_model::Secret;
+use sha2::{Digest as _, Sha256};
 
 use crate::{
     configuration::Configuration,
@@ -25,13 +27,14 @@ const SECRET: &str = "rehearsed";
 pub type FuzzedParser = fn(&[u8]) -> bool;
 
 /// All parsers, by the name of their folder.
-pub const READERS: [(&str, FuzzedParser); 7] = [
+pub const READERS: [(&str, FuzzedParser); 8] = [
     ("agent_answer", agent_answer),
     ("assertion", assertion),
     ("bundle", bundle),
     ("configuration", configuration),
     ("forwarded", forwarded),
     ("passkey", passkey),
+    ("snapshot", snapshot),
     ("trusted_header", trusted_header),
 ];
 
@@ -123,6 +126,18 @@ pub fn bundle(bytes: &[u8]) -> bool {
     assert_eq!(report.holds(), report.faults().is_empty());
     assert!(!report.to_string().is_empty());
     report.holds()
+}
+
+/// A snapshot of any backend. Also tries it with the digest of etcd and as a gzip stream, because a fuzzer does
+/// not get past their checksums.
+pub fn snapshot(bytes: &[u8]) -> bool {
+    let mut with_digest = bytes.to_vec();
+    with_digest.extend(Sha256::digest(bytes));
+    let mut gzip = GzEncoder::new(Vec::new(), Compression::none());
+    let compressed = gzip.write_all(bytes).and_then(|()| gzip.finish());
+    let files = [bytes.to_vec(), with_digest, compressed.unwrap_or_default()];
+    let verify = |file: Vec<u8>| quorate_drivers::snapshot::verify_seekable(Cursor::new(file));
+    files.map(verify).iter().any(Result::is_ok)
 }
 
 /// The response of a browser and its passkey, for a registration or a sign-in.

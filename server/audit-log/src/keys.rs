@@ -54,7 +54,7 @@ impl KeyFile {
         {
             return Ok(text.clone());
         }
-        let text = Secret::new(std::fs::read_to_string(&self.0)?);
+        let text = Secret::new(quorate_limits::read_text(&self.0)?);
         *cached = Some((version, text.clone()));
         Ok(text)
     }

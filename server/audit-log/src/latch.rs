@@ -79,7 +79,7 @@ impl LatchFile {
     /// The latch, whichever process set it. If its file was deleted, it is written again.
     pub(super) fn get(&self) -> Option<Latch> {
         let mut cached = self.cached.lock();
-        match std::fs::read(&self.path) {
+        match quorate_limits::read_file(&self.path) {
             Ok(bytes) => *cached = Some(read(&bytes)),
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 if let Some(latch) = &*cached {
@@ -215,7 +215,7 @@ pub fn mark_restored(directory: &Path, at: Timestamp, now: Timestamp) -> std::io
 /// What an administrator has to acknowledge in `directory`, as sentences. Changes nothing.
 #[must_use]
 pub fn pending_acknowledgement(directory: &Path) -> Option<String> {
-    let bytes = std::fs::read(directory.join(FILE)).ok()?;
+    let bytes = quorate_limits::read_file(directory.join(FILE)).ok()?;
     Some(format!("{}.", read(&bytes)))
 }
 

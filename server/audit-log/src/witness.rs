@@ -25,7 +25,7 @@ impl Witness {
     }
 
     fn read(&self) -> Option<StoredCheckpoint> {
-        StoredCheckpoint::decode(std::fs::read(&self.0).ok()?)
+        StoredCheckpoint::decode(quorate_limits::read_file(&self.0).ok()?)
             .inspect_err(|error| tracing::warn!(%error, "cannot read {FILE}"))
             .ok()
     }

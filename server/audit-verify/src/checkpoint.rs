@@ -1,7 +1,7 @@
 //! Signed checkpoints (c2sp.org/tlog-checkpoint): the size and root of a log at one time.
 
 use crate::{
-    note::{NoteError, SignedNote, SigningKey},
+    note::{MAX_NOTE, NoteError, SignedNote, SigningKey},
     tree::Hash,
 };
 
@@ -62,24 +62,45 @@ impl Signed {
     /// # Errors
     /// `Malformed` if the file contains anything else.
     pub fn all(text: &str) -> Result<Vec<Self>, NoteError> {
-        let mut all = Vec::new();
-        let mut one = String::new();
-        let mut signed = false;
+        let mut reader = CheckpointReader::default();
         for line in text.split_inclusive('\n') {
-            let is_signature = line.starts_with('\u{2014}');
-            if signed && !is_signature {
-                all.push(Self::parse(&one)?);
-                one.clear();
-            }
-            signed = is_signature;
-            if !(one.is_empty() && line == "\n") {
-                one.push_str(line);
-            }
+            reader.add_line(line)?;
         }
-        if !one.is_empty() {
-            all.push(Self::parse(&one)?);
+        reader.finish()
+    }
+}
+
+/// Parses appended checkpoints line by line.
+#[derive(Default)]
+pub(crate) struct CheckpointReader {
+    complete: Vec<Signed>,
+    note: String,
+    is_signed: bool,
+}
+
+impl CheckpointReader {
+    /// `line` has its line end.
+    pub(crate) fn add_line(&mut self, line: &str) -> Result<(), NoteError> {
+        let is_signature = line.starts_with('\u{2014}');
+        if self.is_signed && !is_signature {
+            self.complete.push(Signed::parse(&self.note)?);
+            self.note.clear();
         }
-        Ok(all)
+        self.is_signed = is_signature;
+        if self.note.len() + line.len() > MAX_NOTE {
+            return Err(NoteError::Malformed);
+        }
+        if !(self.note.is_empty() && line == "\n") {
+            self.note.push_str(line);
+        }
+        Ok(())
+    }
+
+    pub(crate) fn finish(mut self) -> Result<Vec<Signed>, NoteError> {
+        if !self.note.is_empty() {
+            self.complete.push(Signed::parse(&self.note)?);
+        }
+        Ok(self.complete)
     }
 }
 

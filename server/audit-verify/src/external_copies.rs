@@ -1,13 +1,16 @@
 //! Parses external copies in any format: checkpoint files, lines of a syslog receiver, objects. It does not
 //! check signatures; verification does.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    io::{self, BufRead},
+};
 
+use quorate_limits::AUDIT_LINE_BYTES;
 use serde::Deserialize;
 
 use crate::{
-    checkpoint::Signed,
-    note::NoteError,
+    checkpoint::{CheckpointReader, Signed},
     tree::{Hash, leaf},
 };
 
@@ -46,31 +49,40 @@ struct CopiedHead {
 }
 
 impl ExternalCopies {
-    /// Adds the content of a file.
+    /// Adds a text.
     ///
     /// # Errors
-    /// `Malformed` if it contains neither a checkpoint nor an entry.
-    pub fn read(&mut self, text: &str) -> Result<(), NoteError> {
-        if let Ok(all) = Signed::all(text)
-            && !all.is_empty()
-        {
-            self.checkpoints.extend(all);
-            return Ok(());
-        }
-        let before = (self.checkpoints.len(), self.entries.len(), self.cut);
-        for line in text.lines() {
-            self.line(line);
-        }
-        if before == (self.checkpoints.len(), self.entries.len(), self.cut)
-            && !text.lines().any(|line| line.contains(ENTRY))
-        {
-            Err(NoteError::Malformed)
-        } else {
-            Ok(())
-        }
+    /// Those of [`Self::read_from`].
+    pub fn read(&mut self, text: &str) -> io::Result<()> {
+        self.read_from(text.as_bytes())
     }
 
-    fn line(&mut self, line: &str) {
+    /// Adds the content of a file, line by line: the log of a syslog server can have any size.
+    ///
+    /// # Errors
+    /// `InvalidData` if it contains neither a checkpoint nor an entry, `FileTooLarge` for a line, or an error of
+    /// `file`.
+    pub fn read_from(&mut self, mut file: impl BufRead) -> io::Result<()> {
+        // `None` once the file has turned out not to be a file of checkpoints.
+        let mut notes = Some(CheckpointReader::default());
+        let mut has_copy = false;
+        while let Some(line) = AUDIT_LINE_BYTES.read_line(&mut file)? {
+            let line = String::from_utf8_lossy(&line);
+            notes.take_if(|notes| notes.add_line(&line).is_err());
+            has_copy |= self.line(line.lines().next().unwrap_or_default());
+        }
+        let notes = notes.and_then(|notes| notes.finish().ok());
+        let notes = notes.unwrap_or_default();
+        if notes.is_empty() && !has_copy {
+            let text = "it contains no checkpoints and no entries";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        }
+        self.checkpoints.extend(notes);
+        Ok(())
+    }
+
+    /// Returns whether the line has a checkpoint or an entry, complete or not.
+    fn line(&mut self, line: &str) -> bool {
         let from = |mark: &str| line.find(mark).and_then(|at| line.get(at..));
         if let Some(json) = from(CHECKPOINT) {
             let parsed = serde_json::from_str::<CheckpointLine>(json.trim_end());
@@ -89,7 +101,10 @@ impl ExternalCopies {
                 Some((seq, hash)) => self.entry(seq, hash),
                 None => self.cut += 1,
             }
+        } else {
+            return false;
         }
+        true
     }
 
     /// Delivery is at least once, so identical duplicates are normal.

@@ -19,7 +19,7 @@ use crate::{
 
 mod bundled;
 
-pub use bundled::{VerifyError, bundle, read};
+pub use bundled::{VerifyError, bundle, own_keys, read};
 
 /// Trusted data supplied by the verifier.
 #[derive(Clone, Copy, Debug, Default)]

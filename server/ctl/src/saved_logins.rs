@@ -41,7 +41,7 @@ impl SavedLogin {
 /// Newest first. A damaged file counts as empty, so that the next login replaces it.
 pub fn read() -> anyhow::Result<Vec<SavedLogin>> {
     let path = directory()?.join(FILE);
-    match std::fs::read(&path) {
+    match quorate_limits::read_file(&path) {
         Ok(bytes) => Ok(serde_json::from_slice(&bytes).unwrap_or_default()),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
         Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),

@@ -11,9 +11,11 @@ use std::{
 };
 
 use flate2::bufread::GzDecoder;
-use quorate_limits::SNAPSHOT_UNPACKED;
+use quorate_limits::{BoundedArchive, SNAPSHOT_PART_BYTES, SNAPSHOT_UNPACKED, check_expansion};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+
+use crate::common::wire_text::one_line;
 
 mod agent;
 mod bolt;
@@ -67,9 +69,18 @@ pub enum SnapshotError {
     #[error("there is additional data after the end of the snapshot")]
     Trailing,
     #[error("the unpacked snapshot is too large")]
-    TooLarge,
+    TooLarge(#[source] io::Error),
     #[error("the agent stopped the snapshot: {0}")]
     Export(String),
+}
+
+impl SnapshotError {
+    fn of_unpacking(error: io::Error) -> Self {
+        match error.kind() {
+            io::ErrorKind::FileTooLarge => Self::TooLarge(error),
+            _ => Self::Cut(error),
+        }
+    }
 }
 
 const META: &str = "meta.json";
@@ -77,9 +88,8 @@ const STATE: &str = "state.bin";
 const SUMS: &str = "SHA256SUMS";
 const SEALED: &str = "SHA256SUMS.sealed";
 const ORDER: [&str; 4] = [META, STATE, SUMS, SEALED];
-
-/// All parts except the state are small. A larger one is invalid.
-const MAX_PART_BYTES: u64 = 4 * 1024 * 1024;
+/// The characters of a name or a text from a snapshot that an error shows.
+const MAX_QUOTED: usize = 300;
 
 /// Reads `file` to its end and checks everything that is possible without the cluster's seal.
 /// Blocks the thread. Needs only a few megabytes of memory.
@@ -87,12 +97,16 @@ const MAX_PART_BYTES: u64 = 4 * 1024 * 1024;
 /// # Errors
 /// The first problem found.
 pub fn verify(file: &Path) -> Result<Verified, SnapshotError> {
-    let mut file = File::open(file).map_err(SnapshotError::Read)?;
-    let mut head = Vec::new();
-    (&mut file)
-        .take(64)
-        .read_to_end(&mut head)
-        .map_err(SnapshotError::Read)?;
+    verify_seekable(File::open(file).map_err(SnapshotError::Read)?)
+}
+
+/// Like [`verify`], for an open file or bytes in memory.
+///
+/// # Errors
+/// The first problem found.
+pub fn verify_seekable(mut file: impl Read + Seek) -> Result<Verified, SnapshotError> {
+    let head = SNAPSHOT_PART_BYTES.read((&mut file).take(64));
+    let head = head.map_err(SnapshotError::Read)?;
     file.seek(SeekFrom::Start(0)).map_err(SnapshotError::Read)?;
     if etcd::is_beginning(&head) {
         return etcd::verify(file);
@@ -103,19 +117,15 @@ pub fn verify(file: &Path) -> Result<Verified, SnapshotError> {
     verify_reader(file)
 }
 
-/// Like [`verify`], for any reader.
-///
-/// # Errors
-/// The first problem found.
-pub fn verify_reader(file: impl Read) -> Result<Verified, SnapshotError> {
-    let mut whole = BufReader::new(DigestReader::new(file));
-    let parts = {
-        let mut gzip = GzDecoder::new(&mut whole);
-        if gzip.header().is_none() {
-            return Err(SnapshotError::NotGzip);
-        }
-        unpack(&mut gzip)?
-    };
+/// Verifies a snapshot of OpenBao or Vault.
+fn verify_reader(file: impl Read) -> Result<Verified, SnapshotError> {
+    let gzip = GzDecoder::new(BufReader::new(DigestReader::new(file)));
+    if gzip.header().is_none() {
+        return Err(SnapshotError::NotGzip);
+    }
+    let mut unpacked = Unpacked { gzip, bytes: 0 };
+    let parts = unpack(&mut unpacked)?;
+    let mut whole = unpacked.gzip.into_inner();
     let mut after = [0_u8; 1];
     if whole.read(&mut after).map_err(SnapshotError::Read)? != 0 {
         return Err(SnapshotError::Trailing);
@@ -146,27 +156,18 @@ struct ArchiveParts {
 /// and checksum of everything.
 fn unpack(gzip: &mut impl Read) -> Result<ArchiveParts, SnapshotError> {
     let mut reader = ZeroCounter {
-        inner: gzip.take(SNAPSHOT_UNPACKED.most),
+        inner: gzip,
         tail_zeros: 0,
     };
     let mut parts = ArchiveParts::default();
     {
-        let mut archive = tar::Archive::new(&mut reader);
-        for entry in archive.entries().map_err(SnapshotError::Cut)? {
-            let mut entry = entry.map_err(SnapshotError::Cut)?;
-            let name = entry
-                .path()
-                .map_err(SnapshotError::Cut)?
-                .to_string_lossy()
-                .into_owned();
-            parts.take(name, &mut entry)?;
+        let mut archive = BoundedArchive::new(&mut reader);
+        for part in archive.files().map_err(SnapshotError::of_unpacking)? {
+            let mut part = part.map_err(SnapshotError::of_unpacking)?;
+            parts.take(part.name.clone(), &mut part)?;
         }
     }
-    io::copy(&mut reader, &mut io::sink()).map_err(SnapshotError::Cut)?;
-    // A few megabytes can unpack to terabytes of zeros.
-    if reader.inner.limit() == 0 {
-        return Err(SnapshotError::TooLarge);
-    }
+    io::copy(&mut reader, &mut io::sink()).map_err(SnapshotError::of_unpacking)?;
     // An archive ends with two blocks of zeros. A streaming reader accepts an archive without them.
     if reader.tail_zeros < 1024 {
         return Err(SnapshotError::NoEnd);
@@ -181,19 +182,14 @@ impl ArchiveParts {
             .get(self.names.len())
             .is_none_or(|expected| *expected != name)
         {
-            return Err(SnapshotError::OutOfOrder(name));
+            return Err(SnapshotError::OutOfOrder(one_line(&name, MAX_QUOTED)));
         }
         let mut content = DigestReader::new(content);
         if name == STATE {
-            io::copy(&mut content, &mut io::sink()).map_err(SnapshotError::Cut)?;
+            io::copy(&mut content, &mut io::sink()).map_err(SnapshotError::of_unpacking)?;
             self.state_size = content.bytes;
         } else {
-            let mut text = Vec::new();
-            (&mut content)
-                .take(MAX_PART_BYTES)
-                .read_to_end(&mut text)
-                .map_err(SnapshotError::Cut)?;
-            self.small.insert(name.clone(), text);
+            self.small.insert(name.clone(), read_small(&mut content)?);
         }
         let digest = hex(&content.digest.finalize());
         self.digests.insert(name.clone(), digest);
@@ -275,6 +271,29 @@ impl Meta {
             .iter()
             .map(|server| (server.id.clone(), server.suffrage == 0))
             .collect()
+    }
+}
+
+fn read_small(part: &mut impl Read) -> Result<Vec<u8>, SnapshotError> {
+    let content = SNAPSHOT_PART_BYTES.read(part);
+    content.map_err(SnapshotError::of_unpacking)
+}
+
+/// The content of a gzip stream. Fails as soon as it is too much: a few megabytes can hold gigabytes of zeros.
+struct Unpacked<R> {
+    gzip: GzDecoder<BufReader<DigestReader<R>>>,
+    bytes: u64,
+}
+
+impl<R: Read> Read for Unpacked<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.gzip.read(buffer)?;
+        self.bytes += u64::try_from(length).unwrap_or(0);
+        check_expansion(self.gzip.get_ref().get_ref().bytes, self.bytes)?;
+        if self.bytes > SNAPSHOT_UNPACKED.most {
+            return Err(SNAPSHOT_UNPACKED.exceeded());
+        }
+        Ok(length)
     }
 }
 

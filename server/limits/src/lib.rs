@@ -5,11 +5,17 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+mod archive;
 mod open_files;
+mod reading;
 mod slots;
+#[cfg(test)]
+mod source_check;
 mod table;
 
+pub use archive::{ArchiveFile, BoundedArchive, check_expansion};
 pub use open_files::OpenFiles;
+pub use reading::{read_file, read_text};
 pub use slots::{Full, Slot, Slots};
 pub use table::*;
 

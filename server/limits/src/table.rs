@@ -187,6 +187,114 @@ pub static SNAPSHOT_SILENCE: Limit = Limit::new(
     "The snapshot fails and its partial file is deleted.",
 );
 
+/// Each file in a snapshot that is read into memory. The data itself is streamed.
+pub static SNAPSHOT_PART_BYTES: Limit = Limit::new(
+    "snapshot-part-bytes",
+    4 * 1024 * 1024,
+    "bytes per description or list of checksums in a snapshot",
+    None,
+    "The snapshot is treated as damaged.",
+);
+
+/// The pages of an etcd snapshot that are read to find its index and members. They may refer to each other.
+pub static SNAPSHOT_STORE_BYTES: Limit = Limit::new(
+    "snapshot-store-bytes",
+    32 * 1024 * 1024,
+    "bytes of pages with the index and members of an etcd snapshot",
+    None,
+    "The snapshot is treated as damaged.",
+);
+
+/// What is between two files of a tar archive: long names and other extensions are read into memory.
+pub static ARCHIVE_HEADER_BYTES: Limit = Limit::new(
+    "archive-header-bytes",
+    64 * 1024,
+    "bytes of headers per file in an archive",
+    None,
+    "The snapshot or backup is treated as damaged.",
+);
+
+/// Sealed data barely compresses, and zeros compress a thousandfold.
+pub static ARCHIVE_EXPANSION: Limit = Limit::new(
+    "archive-expansion",
+    100,
+    "times the compressed size, after the first 4 MiB",
+    None,
+    "The snapshot, or the ZIP file that is checked with `--no-key`, is refused.",
+);
+
+/// The header of a file that age has encrypted. The library parses it again after each line.
+pub static ENCRYPTION_HEADER_BYTES: Limit = Limit::new(
+    "encryption-header-bytes",
+    256 * 1024,
+    "bytes in the header of an encrypted file",
+    None,
+    "The snapshot or backup is not decrypted. This also happens with more than about 250 recipients.",
+);
+
+/// Any file that is read whole, also a device or a pipe.
+pub static FILE_BYTES: Limit = Limit::new(
+    "file-bytes",
+    8 * 1024 * 1024,
+    "bytes per file",
+    None,
+    "The file is refused. This applies to each file of the configuration, and to secrets, keys, certificates, manifests and proofs.",
+);
+
+/// Files that Quorate writes itself, and that grow with the number of clusters.
+pub static STATE_FILE_BYTES: Limit = Limit::new(
+    "state-file-bytes",
+    128 * 1024 * 1024,
+    "bytes per state file",
+    None,
+    "The file in the data directory is treated as unreadable. Of a copy of the audit log, Quorate searches no more than this for the last record.",
+);
+
+/// An entry in a bundle, or a line of an external copy.
+pub static AUDIT_LINE_BYTES: Limit = Limit::new(
+    "audit-line-bytes",
+    4 * 1024 * 1024,
+    "bytes per line of an exported or copied audit log",
+    None,
+    "The file is refused.",
+);
+
+/// The files of a bundle that grow with the log, except its entries.
+pub static BUNDLE_LIST_BYTES: Limit = Limit::new(
+    "bundle-list-bytes",
+    64 * 1024 * 1024,
+    "bytes of hashes and keys of people per bundle",
+    None,
+    "The bundle is refused. Export a shorter period.",
+);
+
+/// Responses of receivers of notifications, reports and copies, and manifests in a storage.
+pub static SERVICE_RESPONSE_BYTES: Limit = Limit::new(
+    "service-response-bytes",
+    1024 * 1024,
+    "bytes per response of a receiver, or manifest in a storage",
+    None,
+    "The request fails.",
+);
+
+/// Discovery documents, tokens and keys.
+pub static PROVIDER_RESPONSE_BYTES: Limit = Limit::new(
+    "provider-response-bytes",
+    256 * 1024,
+    "bytes per response of an identity provider",
+    None,
+    "The request fails.",
+);
+
+/// What the client reads of one response, except for downloads.
+pub static API_RESPONSE_BYTES: Limit = Limit::new(
+    "api-response-bytes",
+    64 * 1024 * 1024,
+    "bytes per response to `quorate ctl`",
+    None,
+    "The command fails.",
+);
+
 /// Incoming connections; at most half of the files that the process may open.
 pub static CONNECTIONS: Limit = Limit::new(
     "connections",
@@ -393,6 +501,18 @@ pub static ALL: &[&Limit] = &[
     &SNAPSHOT_BYTES,
     &SNAPSHOT_UNPACKED,
     &SNAPSHOT_SILENCE,
+    &SNAPSHOT_PART_BYTES,
+    &SNAPSHOT_STORE_BYTES,
+    &ARCHIVE_HEADER_BYTES,
+    &ARCHIVE_EXPANSION,
+    &ENCRYPTION_HEADER_BYTES,
+    &FILE_BYTES,
+    &STATE_FILE_BYTES,
+    &AUDIT_LINE_BYTES,
+    &BUNDLE_LIST_BYTES,
+    &SERVICE_RESPONSE_BYTES,
+    &PROVIDER_RESPONSE_BYTES,
+    &API_RESPONSE_BYTES,
     &WAITING_APPROVALS,
     &OPEN_MAINTENANCE,
     &NOTIFIED_ISSUES,

@@ -2,7 +2,6 @@
 //! the provider, or from the role of the machine.
 
 use std::{
-    fs,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -195,6 +194,6 @@ impl HttpConnector for Connector {
 
 /// The content of a file without surrounding whitespace.
 fn text(file: &Path) -> Result<String, StorageError> {
-    let text = fs::read_to_string(file).map_err(StorageError::file(file))?;
+    let text = quorate_limits::read_text(file).map_err(StorageError::file(file))?;
     Ok(text.trim().to_owned())
 }

@@ -3,11 +3,13 @@
 use std::{
     fs::File,
     io::{self, BufReader, BufWriter, Write as _},
+    os::unix::fs::FileExt as _,
     path::Path,
     str::FromStr as _,
 };
 
 use age::{Decryptor, Encryptor, Identity, IdentityFile, Recipient, pq, x25519};
+use quorate_limits::ENCRYPTION_HEADER_BYTES;
 
 use crate::{
     StorageError,
@@ -105,9 +107,11 @@ fn recipient(key: &str) -> Result<Box<dyn Recipient>, String> {
 /// # Errors
 /// `Encryption` for a wrong identity, `Changed`, `File`.
 pub fn decrypt(source: File, identities: &Path, mut target: File) -> Result<Digest, StorageError> {
-    let keys = IdentityFile::from_file(identities.display().to_string());
+    let keys = quorate_limits::read_file(identities)
+        .and_then(|text| IdentityFile::from_buffer(text.as_slice()));
     let keys = keys.map_err(StorageError::file(identities))?;
     let keys = keys.into_identities().map_err(encryption_error)?;
+    require_short_header(&source).map_err(encryption_error)?;
     let decryptor = Decryptor::new_buffered(BufReader::new(source)).map_err(encryption_error)?;
     let keys = keys.iter().map(|key| {
         let key: &dyn Identity = &**key;
@@ -126,6 +130,26 @@ pub fn decrypt(source: File, identities: &Path, mut target: File) -> Result<Dige
         _ => StorageError::Encryption(format!("cannot write the decrypted file: {error}")),
     })?;
     Ok(reader.digester.finish())
+}
+
+/// `age` reads a header of any length into memory, and parses it again after each line.
+fn require_short_header(source: &File) -> io::Result<()> {
+    /// The version, two lines for each recipient, and the MAC.
+    const MAX_LINES: usize = 512;
+    /// `--- `, 43 characters and the line end.
+    const MAC_LINE_BYTES: usize = 48;
+    let mut head = vec![0; ENCRYPTION_HEADER_BYTES.most_usize()];
+    let length = source.read_at(&mut head, 0)?;
+    head.truncate(length);
+    let mut lines = head.split_inclusive(|byte| *byte == b'\n').take(MAX_LINES);
+    if lines.any(|line| line.starts_with(b"--- ") && line.len() == MAC_LINE_BYTES) {
+        return Ok(());
+    }
+    let text = format!(
+        "its header is truncated, or {}",
+        ENCRYPTION_HEADER_BYTES.exceeded()
+    );
+    Err(io::Error::new(io::ErrorKind::InvalidData, text))
 }
 
 fn encryption_error(error: impl std::fmt::Display) -> StorageError {

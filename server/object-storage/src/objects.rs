@@ -19,8 +19,6 @@ const PART_BYTES: usize = 8 * 1024 * 1024;
 const PIECE_BYTES: usize = 256 * 1024;
 /// Parts that are sent at the same time.
 const PARALLEL_PARTS: usize = 3;
-/// Largest object that is read into memory.
-const MAX_SMALL_BYTES: u64 = 1024 * 1024;
 
 /// A connected storage.
 pub struct Storage {
@@ -118,7 +116,7 @@ impl Storage {
     /// The content of a small object.
     pub(crate) async fn get(&self, name: &str) -> Result<Bytes, StorageError> {
         let found = self.store.get(&self.object(name)).await?;
-        if found.meta.size > MAX_SMALL_BYTES {
+        if found.meta.size > quorate_limits::SERVICE_RESPONSE_BYTES.most {
             return Err(StorageError::Changed(format!("{name} is too large")));
         }
         Ok(found.bytes().await?)

@@ -8,6 +8,7 @@ use std::{
 
 use flate2::read::GzDecoder;
 use prost::Message;
+use quorate_limits::{BoundedArchive, SNAPSHOT_PART_BYTES};
 
 #[derive(Default)]
 pub(super) struct Contents {
@@ -32,14 +33,13 @@ struct SealedWith {
 /// Blocks the thread.
 pub(super) fn read(file: &Path) -> io::Result<Contents> {
     let mut contents = Contents::default();
-    let mut archive = tar::Archive::new(GzDecoder::new(File::open(file)?));
-    for part in archive.entries()? {
-        let mut part = part?;
-        if part.path()?.ends_with("state.bin") {
+    let mut archive = BoundedArchive::new(GzDecoder::new(File::open(file)?));
+    for part in archive.files()? {
+        let part = part?;
+        if part.name == "state.bin" {
             contents.entries = count_entries(BufReader::new(part))?;
-        } else if part.path()?.ends_with("SHA256SUMS.sealed") {
-            let mut bytes = Vec::new();
-            part.read_to_end(&mut bytes)?;
+        } else if part.name == "SHA256SUMS.sealed" {
+            let bytes = SNAPSHOT_PART_BYTES.read(part)?;
             let key = Sealed::decode(bytes.as_slice())
                 .ok()
                 .and_then(|sealed| sealed.key);

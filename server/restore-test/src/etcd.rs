@@ -57,7 +57,7 @@ pub(super) async fn run(
     // `/health` would fail if the snapshot contains an alarm, although all data is there.
     let counts = async |_: &Sandbox| {
         let response = client.get("http://localhost/metrics").send().await.ok()?;
-        let metrics = response.text().await.ok()?;
+        let metrics = String::from_utf8(crate::read_body(response).await?).ok()?;
         metric(&metrics, "etcd_server_has_leader").filter(|value| *value == 1)?;
         let keys = metric(&metrics, "etcd_debugging_mvcc_keys_total");
         keys.zip(metric(&metrics, "etcd_debugging_mvcc_current_revision"))

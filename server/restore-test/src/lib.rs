@@ -12,6 +12,18 @@ use quorate_drivers::snapshot;
 use quorate_model::{Kind, RestoreFailure, RestoreTest, Secret, SnapshotOrigin};
 pub use sandbox::Sandbox;
 
+/// The body of a response of the program; `None` if it is incomplete or too large.
+async fn read_body(mut response: reqwest::Response) -> Option<Vec<u8>> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await.ok()? {
+        body.extend_from_slice(&chunk);
+        if body.len() > quorate_limits::RESPONSE_BYTES.most_usize() {
+            return None;
+        }
+    }
+    Some(body)
+}
+
 /// What decrypts a snapshot of OpenBao or Vault.
 pub enum SealKeys {
     /// The content of the key file of a static seal.

@@ -128,7 +128,8 @@ async fn send(request: RequestBuilder) -> Result<Result<Value, String>, RestoreE
         RestoreError::not_loaded(format!("The program does not respond: {error}."))
     })?;
     let status = response.status();
-    let body: Value = response.json().await.unwrap_or_default();
+    let body = crate::read_body(response).await.unwrap_or_default();
+    let body: Value = serde_json::from_slice(&body).unwrap_or_default();
     Ok(if status.is_success() {
         Ok(body)
     } else {

@@ -4,13 +4,14 @@
 use std::{
     env,
     fs::{self, File},
-    io::{self, Write as _},
+    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
     os::unix::{fs::FileTypeExt as _, net::UnixDatagram},
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
 };
 
+use quorate_limits::FILE_BYTES;
 use quorate_model::RestoreFailure;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
@@ -276,8 +277,15 @@ impl Sandbox {
         }
     }
 
+    /// The end of what the program has printed.
     pub(super) fn output(&self) -> String {
-        String::from_utf8_lossy(&fs::read(&self.log).unwrap_or_default()).into_owned()
+        let read = || -> io::Result<Vec<u8>> {
+            let mut log = File::open(&self.log)?;
+            let start = log.metadata()?.len().saturating_sub(FILE_BYTES.most);
+            log.seek(SeekFrom::Start(start))?;
+            FILE_BYTES.read(log.take(FILE_BYTES.most))
+        };
+        String::from_utf8_lossy(&read().unwrap_or_default()).into_owned()
     }
 
     /// The last line of the output that names an error, or else the last one.

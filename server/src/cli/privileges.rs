@@ -147,7 +147,7 @@ fn owner(data_dir: &Path) -> anyhow::Result<(u32, u32)> {
 }
 
 fn become_user(user: u32, directory_group: u32, root: Root) -> io::Result<()> {
-    let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
+    let read = |path: &str| quorate_limits::read_text(path).unwrap_or_default();
     let accounts = read("/etc/passwd");
     let mut groups = other_groups(user, &accounts, &read("/etc/group"));
     let group = Gid::from_raw(primary_group(user, &accounts, directory_group));

@@ -5,7 +5,7 @@
 
 use std::{
     fs,
-    io::{self, Read as _, Write as _},
+    io::{self, Write as _},
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     time::Duration,
@@ -121,8 +121,7 @@ pub async fn ask_server(data_dir: &Path) -> anyhow::Result<Option<Reloaded>> {
         );
         tokio::time::sleep(CHECK_EVERY / 5).await;
     }
-    let mut response = String::new();
-    request.read_to_string(&mut response)?;
+    let response = quorate_limits::FILE_BYTES.read_text(&mut request)?;
     let result: Result<Reloaded, String> = serde_json::from_str(&response).context(
         "the server could not write its response. Its log shows whether it has reloaded",
     )?;

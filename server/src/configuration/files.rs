@@ -16,7 +16,7 @@ pub fn additions_dir(file: &Path) -> PathBuf {
 }
 
 pub fn read(file: &Path) -> Result<String, ConfigurationError> {
-    std::fs::read_to_string(file).map_err(|error| unreadable(file, &error))
+    quorate_limits::read_text(file).map_err(|error| unreadable(file, &error))
 }
 
 fn unreadable(path: &Path, error: &io::Error) -> ConfigurationError {

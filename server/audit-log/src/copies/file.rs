@@ -133,8 +133,7 @@ fn last_record<T>(path: &Path, find: fn(&str, bool) -> Option<T>) -> std::io::Re
     loop {
         let from = length.saturating_sub(tail);
         file.seek(SeekFrom::Start(from))?;
-        let mut bytes = Vec::new();
-        (&mut file).take(tail).read_to_end(&mut bytes)?;
+        let bytes = quorate_limits::STATE_FILE_BYTES.read((&mut file).take(tail))?;
         let text = String::from_utf8_lossy(&bytes);
         let found = find(&text, from > 0);
         if found.is_some() || from == 0 {

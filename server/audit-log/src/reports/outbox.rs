@@ -133,7 +133,8 @@ fn folders(place: &Path) -> std::io::Result<Vec<PathBuf>> {
 }
 
 fn read_manifest(folder: &Path) -> std::io::Result<DeliveryManifest> {
-    let mut delivery = DeliveryManifest::decode(std::fs::read(folder.join(MANIFEST_FILE))?)?;
+    let manifest = quorate_limits::read_file(folder.join(MANIFEST_FILE))?;
+    let mut delivery = DeliveryManifest::decode(manifest)?;
     delivery.folder = folder.to_path_buf();
     Ok(delivery)
 }

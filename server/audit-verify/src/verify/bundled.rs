@@ -1,7 +1,8 @@
 //! Parses a bundle strictly, so that a change of any bit is detected.
 
-use std::io::{self, BufRead as _, BufReader, Read, Seek, SeekFrom};
+use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
+use quorate_limits::{AUDIT_LINE_BYTES, BUNDLE_LIST_BYTES, FILE_BYTES};
 use quorate_model::audit::Entry;
 use sha2::{Digest as _, Sha256};
 
@@ -11,21 +12,19 @@ use crate::{
     bundle::{self, MEMBERS, Subtree},
     checkpoint::Signed,
     manifest::Manifest,
-    note::{self, SignedNote},
+    note::{self, SignedNote, VerifierKey},
     personal::People,
     report::Report,
     tree::Hash,
     trust::Trust,
 };
 
-/// Maximum length of an entry in bytes.
-const MAX_ENTRY: u64 = 4 * 1024 * 1024;
-/// Maximum total size of a bundle's smaller files.
-const MAX_SMALL_FILES: u64 = 64 * 1024 * 1024;
+/// The members that grow with the log, and are read into memory.
+const LISTS: [&str; 3] = [bundle::GAPS, bundle::BLOCKS, bundle::PEOPLE];
 
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
-    #[error("reading")]
+    #[error("cannot read the bundle: {0}")]
     Read(#[from] io::Error),
     #[error(transparent)]
     Archive(#[from] ArchiveError),
@@ -41,7 +40,15 @@ struct Members {
 impl Members {
     fn find<R: Read + Seek>(file: &mut R) -> Result<Self, VerifyError> {
         let ranges = archive::ranges(file, &MEMBERS)?;
-        Ok(Self { ranges })
+        let members = Self { ranges };
+        let mut size = 0;
+        for name in LISTS {
+            size += members.range_of(name)?.size;
+        }
+        if size > BUNDLE_LIST_BYTES.most {
+            return Err(BUNDLE_LIST_BYTES.exceeded().into());
+        }
+        Ok(members)
     }
 
     fn range_of(&self, name: &'static str) -> Result<MemberRange, VerifyError> {
@@ -58,10 +65,23 @@ impl Members {
         text(file, self.range_of(name)?, name)
     }
 
+    fn keys<R: Read + Seek>(&self, file: &mut R) -> Result<Vec<VerifierKey>, VerifyError> {
+        let listed = self.text(file, bundle::KEYS)?;
+        note::verifier_keys(&listed).map_err(|_| VerifyError::Member(bundle::KEYS))
+    }
+
     fn people<R: Read + Seek>(&self, file: &mut R) -> Result<People, VerifyError> {
         let listed = self.text(file, bundle::PEOPLE)?;
         People::parse(&listed).ok_or(VerifyError::Member(bundle::PEOPLE))
     }
+}
+
+/// The public keys that a bundle names itself. They show that something is consistent with it, but not who wrote it.
+///
+/// # Errors
+/// If the file is not a readable bundle.
+pub fn own_keys<R: Read + Seek>(mut file: R) -> Result<Vec<VerifierKey>, VerifyError> {
+    Members::find(&mut file)?.keys(&mut file)
 }
 
 /// Writes the entries of a bundle, opened with the keys in it and in `more`. It does not verify them;
@@ -79,8 +99,9 @@ pub fn read<R: Read + Seek, W: io::Write>(
     let range = members.range_of(bundle::RECORDS)?;
     file.seek(SeekFrom::Start(range.offset))?;
     let wrong = |_| VerifyError::Member(bundle::RECORDS);
-    for line in BufReader::new(file.take(range.size)).split(b'\n') {
-        let mut entry: Entry = serde_json::from_slice(&line?).map_err(wrong)?;
+    let mut lines = BufReader::new(file.take(range.size));
+    while let Some(line) = AUDIT_LINE_BYTES.read_line(&mut lines)? {
+        let mut entry: Entry = serde_json::from_slice(&line).map_err(wrong)?;
         people.open_with(more, &mut entry);
         serde_json::to_writer(&mut out, &entry).map_err(|error| VerifyError::Read(error.into()))?;
         out.write_all(b"\n")?;
@@ -98,11 +119,11 @@ pub fn bundle<R: Read + Seek>(
 ) -> Result<Report, VerifyError> {
     let members = Members::find(&mut file)?;
     let mut small = |name: &'static str| members.text(&mut file, name);
-    let (keys, notes) = (small(bundle::KEYS)?, small(bundle::CHECKPOINTS)?);
+    let notes = small(bundle::CHECKPOINTS)?;
     let (gaps, blocks) = (small(bundle::GAPS)?, small(bundle::BLOCKS)?);
     let signed_manifest = small(bundle::MANIFEST)?;
     let people = members.people(&mut file)?;
-    let own = note::verifier_keys(&keys).map_err(|_| VerifyError::Member(bundle::KEYS))?;
+    let own = members.keys(&mut file)?;
     let notes = Signed::all(&notes).map_err(|_| VerifyError::Member(bundle::CHECKPOINTS))?;
     let newest = notes
         .last()
@@ -175,13 +196,14 @@ fn text<R: Read + Seek>(
     range: MemberRange,
     name: &'static str,
 ) -> Result<String, VerifyError> {
-    if range.size > MAX_SMALL_FILES {
-        return Err(VerifyError::Member(name));
-    }
-    let mut text = String::new();
+    let limit = if LISTS.contains(&name) {
+        &BUNDLE_LIST_BYTES
+    } else {
+        &FILE_BYTES
+    };
     file.seek(SeekFrom::Start(range.offset))?;
-    match file.by_ref().take(range.size).read_to_string(&mut text) {
-        Ok(_) => Ok(text),
+    match limit.read_text(file.by_ref().take(range.size)) {
+        Ok(text) => Ok(text),
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(VerifyError::Member(name)),
         Err(error) => Err(error.into()),
     }
@@ -237,17 +259,12 @@ fn records<R: Read + Seek>(
     file.seek(SeekFrom::Start(range.offset))?;
     let mut lines = BufReader::with_capacity(256 * 1024, file.by_ref().take(range.size));
     let mut gaps = gaps.lines().map(gap).peekable();
-    let mut line = Vec::new();
     loop {
         while let Some(gap) = gaps.next_if(|gap| gap.is_none_or(|gap| begins(gap, walk.size()))) {
             let Subtree { level, index, hash } = gap.ok_or(VerifyError::Member(bundle::GAPS))?;
             walk.gap(level, index, hash);
         }
-        line.clear();
-        lines
-            .by_ref()
-            .take(MAX_ENTRY)
-            .read_until(b'\n', &mut line)?;
+        let mut line = AUDIT_LINE_BYTES.read_line(&mut lines)?.unwrap_or_default();
         match line.pop() {
             None => break,
             Some(b'\n') => walk.entry(&line),

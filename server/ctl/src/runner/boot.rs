@@ -32,7 +32,7 @@ fn is_boot_id(text: &str) -> bool {
 
 /// Fails if `host`, which has this boot ID, is the machine of this client. A Mac has no such file, and is no host.
 pub fn refuse_own(host: &str, id: &str) -> Result<(), CtlError> {
-    if std::fs::read_to_string(BOOT_ID_FILE).is_ok_and(|own| own.trim() == id) {
+    if quorate_limits::read_text(BOOT_ID_FILE).is_ok_and(|own| own.trim() == id) {
         return Err(refused(format!(
             "{host} is this machine, and its reboot would end the job. Run the command on another machine"
         )));

@@ -41,7 +41,8 @@ impl IdentityArgs {
             return Err(CtlError::Ended(Exit::Usage, text.to_owned()));
         };
         let doing = format!("read {}", file.display());
-        let keys = IdentityFile::from_file(file.display().to_string()).map_err(cannot(&doing))?;
+        let text = quorate_limits::read_file(file).map_err(cannot(&doing))?;
+        let keys = IdentityFile::from_buffer(text.as_slice()).map_err(cannot(&doing))?;
         keys.into_identities().map_err(cannot(&doing))
     }
 }

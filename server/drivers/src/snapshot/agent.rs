@@ -1,16 +1,16 @@
 //! Verifies the snapshot of a program with an agent: a tar archive with one part for each host
 //! that sent groups. `agents/PROTOCOL.md` describes the format.
 
-use std::{
-    fs::File,
-    io::{self, BufReader, Read},
-};
+use std::io::{self, BufReader, Read};
 
+use quorate_limits::BoundedArchive;
 use quorate_model::Role;
 use serde::{Deserialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 
-use super::{DigestReader, MAX_PART_BYTES, META, SUMS, SnapshotError, Verified, ZeroCounter, hex};
+use super::{
+    DigestReader, MAX_QUOTED, META, SUMS, SnapshotError, Verified, ZeroCounter, hex, read_small,
+};
 use crate::common::wire_text::{identifier, one_line};
 
 const FOLDER: &str = "quorate-snapshot/";
@@ -20,8 +20,6 @@ const BLOCK: u64 = 512;
 const GROUP: &str = "group.json";
 /// An agent that fails after it has sent its status ends with this entry.
 const ERROR: &str = "error.txt";
-/// In characters.
-const MAX_ERROR: usize = 300;
 
 #[derive(Deserialize)]
 struct PartMeta {
@@ -61,18 +59,17 @@ pub(super) fn is_beginning(head: &[u8]) -> bool {
 }
 
 /// Reads the whole file. With several groups, it has no index, term and members of its own.
-pub(super) fn verify(file: File) -> Result<Verified, SnapshotError> {
+pub(super) fn verify(file: impl Read) -> Result<Verified, SnapshotError> {
     let mut reader = ZeroCounter {
         inner: DigestReader::new(BufReader::new(file)),
         tail_zeros: 0,
     };
     let mut content = Content::default();
     {
-        let mut archive = tar::Archive::new(&mut reader);
-        // Raw, so that a long name or a sparse file cannot ask for memory or time.
-        for entry in archive.entries().map_err(SnapshotError::Cut)?.raw(true) {
-            let mut entry = entry.map_err(SnapshotError::Cut)?;
-            let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        let mut archive = BoundedArchive::new(&mut reader);
+        for entry in archive.files().map_err(SnapshotError::of_unpacking)? {
+            let mut entry = entry.map_err(SnapshotError::of_unpacking)?;
+            let path = entry.name.clone();
             content.take(&path, &mut entry)?;
         }
     }
@@ -104,11 +101,11 @@ impl Content {
         let folder = format!("{FOLDER}{}/", self.complete_parts + 1);
         let name = path.strip_prefix(&folder);
         let name = name.filter(|_| self.parts != Some(self.complete_parts));
-        let name = name.ok_or_else(|| SnapshotError::OutOfOrder(one_line(path, MAX_ERROR)))?;
+        let name = name.ok_or_else(|| SnapshotError::OutOfOrder(one_line(path, MAX_QUOTED)))?;
         let mut entry = DigestReader::new(entry);
         if name == ERROR {
             let text = String::from_utf8_lossy(&read_small(&mut entry)?).into_owned();
-            return Err(SnapshotError::Export(one_line(&text, MAX_ERROR)));
+            return Err(SnapshotError::Export(one_line(&text, MAX_QUOTED)));
         } else if name == META {
             let meta: PartMeta = parse(&mut entry, META)?;
             if meta.format != FORMAT {
@@ -132,13 +129,6 @@ impl Content {
             Err(SnapshotError::Digest(format!("a file in {folder}")))
         }
     }
-}
-
-fn read_small(entry: &mut impl Read) -> Result<Vec<u8>, SnapshotError> {
-    let mut content = Vec::new();
-    let read = entry.take(MAX_PART_BYTES).read_to_end(&mut content);
-    read.map_err(SnapshotError::Cut)?;
-    Ok(content)
 }
 
 fn parse<T: DeserializeOwned>(

@@ -3,6 +3,8 @@
 
 use std::io::{Read, Seek, SeekFrom};
 
+use quorate_limits::SNAPSHOT_STORE_BYTES;
+
 const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
 const HEADER: usize = 16;
@@ -44,6 +46,8 @@ pub(super) struct Store<R> {
     length: u64,
     page_size: u64,
     root: u64,
+    /// Bytes of pages that may still be read. Branches that share their children multiply the work.
+    allowance: u64,
 }
 
 /// Whether `head` is the beginning of a bbolt file.
@@ -67,6 +71,7 @@ impl<R: Read + Seek> Store<R> {
             length,
             page_size,
             root,
+            allowance: SNAPSHOT_STORE_BYTES.most,
         })
     }
 
@@ -152,6 +157,7 @@ impl<R: Read + Seek> Store<R> {
         if size > LARGEST_PAGE {
             return Err(DamagedStore);
         }
+        self.allowance = self.allowance.checked_sub(size).ok_or(DamagedStore)?;
         read_at(&mut self.file, self.length, offset, size)
     }
 }
@@ -171,12 +177,15 @@ fn meta(page: &[u8]) -> Result<(u64, u64, u64), DamagedStore> {
 }
 
 fn leaf(page: &[u8], found: &mut Vec<PageEntry>) -> Result<(), DamagedStore> {
+    // Entries that overlap would be copied again and again.
+    let mut unused = page.len();
     for at in elements(page)? {
         let part = |offset| u32_at(page, at + offset).ok_or(DamagedStore);
         let flags = part(0)?;
         let key = at.checked_add(size(part(4)?)?).ok_or(DamagedStore)?;
         let value = key.checked_add(size(part(8)?)?).ok_or(DamagedStore)?;
         let end = value.checked_add(size(part(12)?)?).ok_or(DamagedStore)?;
+        unused = unused.checked_sub(end - key).ok_or(DamagedStore)?;
         if found.len() >= MOST_ENTRIES {
             return Err(DamagedStore);
         }

@@ -1,10 +1,7 @@
 //! Verifies a snapshot file of etcd as `etcdctl snapshot save` writes it: the bytes of the store,
 //! then their SHA-256. Also reads the index and the members from the store.
 
-use std::{
-    fs::File,
-    io::{Read, Seek, SeekFrom},
-};
+use std::io::{Read, Seek, SeekFrom};
 
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
@@ -26,8 +23,8 @@ pub(super) fn is_beginning(head: &[u8]) -> bool {
 }
 
 /// Reads the whole file.
-pub(super) fn verify(mut file: File) -> Result<Verified, SnapshotError> {
-    let bytes = file.metadata().map_err(SnapshotError::Read)?.len();
+pub(super) fn verify(mut file: impl Read + Seek) -> Result<Verified, SnapshotError> {
+    let bytes = file.seek(SeekFrom::End(0)).map_err(SnapshotError::Read)?;
     let length = bytes.checked_sub(DIGEST).ok_or(SnapshotError::NoDigest)?;
     if length == 0 || length % BLOCK != 0 {
         return Err(SnapshotError::NoDigest);
@@ -72,7 +69,7 @@ pub(super) fn verify(mut file: File) -> Result<Verified, SnapshotError> {
 }
 
 /// Checks the digest at the end. Returns the digest of the whole file.
-fn digest(file: &mut File, length: u64) -> Result<String, SnapshotError> {
+fn digest(file: &mut (impl Read + Seek), length: u64) -> Result<String, SnapshotError> {
     file.seek(SeekFrom::Start(0)).map_err(SnapshotError::Read)?;
     let mut store = Sha256::new();
     let mut whole = Sha256::new();
@@ -86,10 +83,10 @@ fn digest(file: &mut File, length: u64) -> Result<String, SnapshotError> {
         whole.update(&*buffer);
         left = left.saturating_sub(u64::try_from(most).unwrap_or(u64::MAX));
     }
-    let mut stored_digest = Vec::new();
-    file.read_to_end(&mut stored_digest)
+    let mut stored_digest = [0_u8; 32];
+    file.read_exact(&mut stored_digest)
         .map_err(SnapshotError::Read)?;
-    whole.update(&stored_digest);
+    whole.update(stored_digest);
     if store.finalize().as_slice() == stored_digest.as_slice() {
         Ok(hex(&whole.finalize()))
     } else {

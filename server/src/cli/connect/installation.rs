@@ -193,7 +193,7 @@ pub fn service_group() -> Option<String> {
         return None;
     }
     let id = getegid().as_raw().to_string();
-    let groups = fs::read_to_string("/etc/group").unwrap_or_default();
+    let groups = quorate_limits::read_text("/etc/group").unwrap_or_default();
     let line = groups
         .lines()
         .find(|line| line.split(':').nth(2) == Some(id.as_str()));

@@ -1,7 +1,5 @@
 //! Recognizes a StatefulSet and the etcd of kubeadm, without access to Kubernetes.
 
-use std::fs;
-
 use futures::future::join_all;
 use quorate_drivers::{
     http::origin,
@@ -108,10 +106,10 @@ fn suffixes(pod: &Pod<'_>, own_namespace: Option<&str>) -> Vec<String> {
 
 /// A pod without the token of its service account has the namespace only in its DNS settings.
 fn own_namespace() -> Option<String> {
-    if let Ok(namespace) = fs::read_to_string(OWN_NAMESPACE) {
+    if let Ok(namespace) = quorate_limits::read_text(OWN_NAMESPACE) {
         return Some(namespace.trim().to_owned());
     }
-    let settings = fs::read_to_string("/etc/resolv.conf").ok()?;
+    let settings = quorate_limits::read_text("/etc/resolv.conf").ok()?;
     let domains = settings
         .lines()
         .find_map(|line| line.strip_prefix("search"))?;

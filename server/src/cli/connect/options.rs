@@ -291,7 +291,7 @@ pub fn read_file(path: &str) -> io::Result<String> {
     if !fs::metadata(path)?.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }
-    let text = fs::read_to_string(path)?;
+    let text = quorate_limits::read_text(path)?;
     if text.trim().is_empty() {
         Err(io::Error::other("it is empty"))
     } else {

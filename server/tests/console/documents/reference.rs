@@ -353,6 +353,8 @@ fn limits() -> String {
      that one of them can use. Only `snapshot-bytes` can be configured.\n\n"
         .to_owned()
         + &quorate_limits::markdown()
+        + "\nThe data in snapshots and backups, the entries of bundles, other exports, and the files of `--checkpoint` \
+           are streamed. A backup is unpacked only if its manifest is accepted, and the disk has room for it.\n"
 }
 
 fn audit_actions() -> String {
