@@ -19,7 +19,7 @@ pub const STAYS: &str = "Will be kept";
 /// What an erasure does not delete.
 pub const STAYING: [&str; 5] = [
     "What the person did, their roles, and their account ID, unless it is a name",
-    "Exports, reports and backups of the data directory",
+    "Exports, reports, and manual or scheduled backups",
     "Names in entries of early versions, which did not encrypt them",
     "Reasons and tickets that people wrote",
     "The account itself. Disable it first, or its next entry contains the name again",
@@ -70,7 +70,7 @@ pub fn hold(from: Option<&str>, to: Option<&str>, reason: &str) -> String {
     }
 }
 
-/// Why nothing was erased, by the code in the URL.
+/// Why the person was not erased, or not completely, by the code in the URL.
 #[must_use]
 pub fn problem(code: &str) -> (&'static str, &'static str) {
     match code {
@@ -81,6 +81,10 @@ pub fn problem(code: &str) -> (&'static str, &'static str) {
         "invalid" => (
             "Nothing was erased.",
             "Enter a name or an ID, and a reason with at least 3 characters. A legal hold also prevents erasing.",
+        ),
+        "copies-remain" => (
+            "The erasure is not complete: a copy of the log in the data directory may still have the keys.",
+            "The server's log names the file after \"cannot erase a person in\". Delete that file.",
         ),
         code => super::step_up::problem(code),
     }

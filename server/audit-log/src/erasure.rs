@@ -1,6 +1,10 @@
 //! Erasure of a person: destroys the keys that encrypt their identity in the log. The entries,
 //! their hashes and proofs stay valid. Issuer and subject are kept if they do not identify the person.
 
+use std::path::Path;
+
+use quorate_database::{query, sqlite};
+
 use super::{
     Draft, Log,
     writer::{ErasureResult, Order},
@@ -9,6 +13,7 @@ pub use crate::writer::Erasure;
 use crate::{
     LogError, escape,
     tables::people::{self, ErasureTarget},
+    wal_checkpoint::truncate_wal,
 };
 
 const MIN_REASON_LENGTH: usize = 3;
@@ -114,6 +119,42 @@ pub async fn erase(
         ErasureResult::Done(erasure) => Ok(erasure),
         ErasureResult::Nobody => Err(LogError::not_found("person in the log", identifier)),
         ErasureResult::OnHold => Err(hold_error()),
+    }
+}
+
+/// Destroys a person's keys in `file`, a copy of the log that nobody writes to. Call it before [`erase`], while
+/// `log` still knows all keys of the person. Returns whether the copy had any.
+///
+/// # Errors
+/// `Invalid` as in [`erase`], or while somebody reads the copy; `Read`.
+pub async fn erase_in_copy(
+    log: &Log,
+    file: &Path,
+    subject: Option<&str>,
+    name: Option<&str>,
+) -> Result<bool, LogError> {
+    let (target, _) = parse_target(subject, name)?;
+    let mut ids = people::ids(&log.read, &target).await?;
+    let options = sqlite::options(file).create_if_missing(false);
+    let mut copy = sqlite::connect(&options.pragma("secure_delete", "ON")).await?;
+    let erase = async {
+        ids.extend(people::ids(&mut copy, &target).await?);
+        let has_keys = !people::named(&mut copy, &ids).await?.is_empty();
+        if has_keys {
+            people::forget(&mut copy, &ids).await?;
+            // A file that was written without `secure_delete` also has rows in the unused parts of its pages.
+            query("VACUUM").execute(&mut copy).await?;
+        }
+        Ok::<_, sqlx::Error>((has_keys, truncate_wal(&mut copy).await?))
+    };
+    let erased = erase.await;
+    copy.close().await?;
+    match erased? {
+        (has_keys, true) => Ok(has_keys),
+        (_, false) => Err(LogError::invalid(
+            "another program is reading the copy",
+            "Close that program.",
+        )),
     }
 }
 

@@ -34,6 +34,7 @@ use crate::{
 pub(crate) mod archive;
 pub(crate) mod database_move;
 pub(crate) mod instances;
+pub(crate) mod own_copies;
 pub(crate) mod restore;
 pub(crate) mod schedule;
 pub(crate) mod upgrade;
@@ -209,6 +210,16 @@ async fn create_archive(
     .await
 }
 
+/// Moves `archive` to `backup` in `directory`, atomically and durably.
+fn install_archive(archive: &Path, directory: &Path, backup: &Path) -> Result<()> {
+    let install = || -> io::Result<()> {
+        File::open(archive)?.sync_all()?;
+        fs::rename(archive, backup)?;
+        File::open(directory)?.sync_all()
+    };
+    install().map_err(ControlError::file(backup))
+}
+
 async fn copy_files(directory: &Path, folder: &Path) -> Result<()> {
     let files = DATABASES.map(|name| [name.to_owned(), format!("{name}-wal")]);
     let sizes = files.into_iter().flatten();
@@ -242,7 +253,9 @@ async fn copy_files(directory: &Path, folder: &Path) -> Result<()> {
 /// Blocks no writer. The copy has no free pages, and so nothing that was erased.
 async fn copy_database(file: &Path, copy: &Path) -> sqlx::Result<()> {
     private_file(copy)?;
-    let mut connection = sqlite::connect(&sqlite::read_only(file)).await?;
+    // Otherwise a page of the copy keeps the rows that it had before it was split, out of reach of an erasure.
+    let options = sqlite::read_only(file).pragma("secure_delete", "ON");
+    let mut connection = sqlite::connect(&options).await?;
     let vacuum = query("VACUUM INTO ?").bind(copy.display().to_string());
     vacuum.execute(&mut connection).await?;
     connection.close().await

@@ -10,7 +10,7 @@ const FOLDERS: &[(&str, &[&str])] = &[
     ("auth", &["base"]),
     ("monitor", &["base", "auth"]),
     ("approvals", &["base", "auth", "monitor"]),
-    ("audit", &["base", "auth", "monitor"]),
+    ("audit", &["base", "auth", "monitor", "backups"]),
     ("backups", &["base", "auth", "monitor"]),
     ("notify", &["base", "auth", "monitor", "approvals"]),
     ("changes", &["base", "auth", "monitor", "approvals"]),

@@ -120,8 +120,7 @@ fn next_steps(data_dir: &Path, old_files: &Path) -> String {
         "Quorate now uses PostgreSQL. The audit log there matches the original. Next:
 1. Start Quorate, and add the database to your backups.
 2. For a standby, copy {} into its data directory.
-3. Once everything works, delete {}.
-   These files have the keys of people's names, which a later erasure does not reach.",
+3. Once everything works, delete {}.",
         data_dir.join("audit.key").display(),
         old_files.display()
     )

@@ -77,7 +77,7 @@ pub(crate) enum Order {
 }
 
 /// Destroyed keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Erasure {
     pub keys: usize,
     /// Whether the keys were removed from the WAL too. A reader of the log can prevent that. Then the server
@@ -85,6 +85,8 @@ pub struct Erasure {
     pub settled: bool,
     /// PostgreSQL keeps deleted rows until a vacuum, and in its WAL. Quorate cannot end either.
     pub is_in_postgres: bool,
+    /// Copies of the log in the data directory that may still have the keys.
+    pub remaining_copies: Vec<std::path::PathBuf>,
 }
 
 /// Result of an erasure.

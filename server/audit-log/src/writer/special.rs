@@ -106,6 +106,7 @@ impl Writer {
             keys: ids.len(),
             settled: false,
             is_in_postgres: self.database.is_some(),
+            remaining_copies: Vec::new(),
         }))
     }
 

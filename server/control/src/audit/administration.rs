@@ -13,6 +13,7 @@ use quorate_model::{
 use crate::{
     Access, ControlError, Core, Erasure, ErasurePreview, Operator, Result, RetentionHold, StepUp,
     auth::step_up::{ProofId, ProtectedAction, add_evidence},
+    backups::own_copies,
     base::database,
     secrets,
 };
@@ -246,7 +247,12 @@ impl AuditAdministration {
         let mut draft = Draft::access(operator, AuditAction::AuditPersonErased, text);
         draft.reason = Some(reason.clone());
         add_evidence(&mut draft, proved.as_ref());
-        Ok(erasure::erase(log, subject, name, draft).await?)
+        // The copies come first: if this is interrupted, the person is still in the log, and can be erased again.
+        let remaining_copies = Box::pin(own_copies::erase(&self.core, subject, name)).await?;
+        Ok(Erasure {
+            remaining_copies,
+            ..erasure::erase(log, subject, name, draft).await?
+        })
     }
 
     /// The current holds.

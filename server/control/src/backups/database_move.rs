@@ -16,6 +16,7 @@ use quorate_model::audit::AuditAction;
 
 use crate::{
     Control, ControlError, Result,
+    backups::own_copies::MOVED_FOLDER,
     base::{
         data_version::DataVersion,
         database::{self, STORE_FILE},
@@ -23,8 +24,6 @@ use crate::{
     },
 };
 
-/// The folder in the data directory that keeps the files of SQLite after a move.
-const MOVED_FOLDER: &str = "moved-to-postgresql";
 const MOVING: &str = "moving to PostgreSQL";
 const START_OVER: &str =
     "The files of SQLite are unchanged. Drop the database, create it again, and repeat the move.";

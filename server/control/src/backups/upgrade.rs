@@ -1,16 +1,11 @@
 //! What a server does when it starts with data of an earlier version. It holds the lock, so no other one uses
 //! the data meanwhile.
 
-use std::{
-    error::Error as _,
-    fs::{self, File},
-    io,
-    path::Path,
-};
+use std::{error::Error as _, fs, io, path::Path};
 
 use quorate_database::{Lease, Postgres, replace_file};
 
-use super::{WorkFolder, create_archive};
+use super::{WorkFolder, create_archive, install_archive};
 use crate::{
     ControlError, Result,
     base::{data_version::UPGRADE_BACKUP, database::postgres_of, schema::SCHEMA},
@@ -57,12 +52,7 @@ pub(crate) fn end(directory: &Path) -> Result<()> {
 async fn save_backup(directory: &Path, backup: &Path) -> Result<()> {
     let work = WorkFolder::acquire(directory).await?;
     let (archive, _digest) = create_archive(directory, &work, quorate_clock::now()).await?;
-    let install = || -> io::Result<()> {
-        File::open(&archive)?.sync_all()?;
-        fs::rename(&archive, backup)?;
-        File::open(directory)?.sync_all()
-    };
-    install().map_err(ControlError::file(backup))
+    install_archive(&archive, directory, backup)
 }
 
 fn without_backup(error: ControlError) -> ControlError {

@@ -43,7 +43,7 @@ impl EraseArgs {
     pub async fn execute(self, control: &Control) -> anyhow::Result<Exit> {
         if !self.yes {
             output::print_error_lines(
-                "This permanently destroys the encryption keys of this person's data in the log.\nThe entries stay and show (erased) instead of the name. Earlier exports, backups,\nand entries of schema 1 (not encrypted) still contain the name.\nTo continue, add --yes.",
+                "This permanently destroys the encryption keys of this person's data in the log.\nThe entries stay and show (erased) instead of the name. Earlier exports, your backups,\nand entries of schema 1 (not encrypted) still contain the name.\nTo continue, add --yes.",
             );
             return Ok(Exit::Failed);
         }
@@ -54,10 +54,16 @@ impl EraseArgs {
             .audit_administration
             .erase(&operator, subject, name, &self.reason)
             .await?;
-        output::print(format!(
-            "Destroyed {} keys. The data that they encrypted can no longer be read.",
-            erased.keys
-        ));
+        let is_complete = erased.remaining_copies.is_empty();
+        let result = if is_complete {
+            "The data that they encrypted can no longer be read."
+        } else {
+            "The erasure is not complete until you delete these copies of the log:"
+        };
+        output::print(format!("Destroyed {} keys. {result}", erased.keys));
+        for copy in &erased.remaining_copies {
+            output::print(format!("  {}", copy.display()));
+        }
         if erased.is_in_postgres {
             output::print_error_lines(quorate_app::words::erasure::IN_POSTGRES);
         } else if !erased.settled {
@@ -65,7 +71,11 @@ impl EraseArgs {
                 "The log is being read at the moment, so quorate-audit.db-wal still contains the keys. Quorate removes them with its next write, or when the log is closed.",
             );
         }
-        Ok(Exit::Done)
+        Ok(if is_complete {
+            Exit::Done
+        } else {
+            Exit::Failed
+        })
     }
 }
 

@@ -126,6 +126,9 @@ async fn erase(
 
 /// The page to show after the erasure.
 pub fn done(erased: Erasure) -> String {
+    if !erased.remaining_copies.is_empty() {
+        return format!("{PAGE}?problem=copies-remain");
+    }
     let how = if erased.is_in_postgres {
         "postgresql"
     } else if erased.settled {

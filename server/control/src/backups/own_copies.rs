@@ -1,0 +1,108 @@
+//! The copies of the audit log that an upgrade, a restore and a move to PostgreSQL leave in the data directory.
+//! They have the keys of people's names, so an erasure has to reach them.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+};
+
+use quorate_audit_log::{AUDIT_FILE, erasure::erase_in_copy, signing_keys};
+
+use super::{
+    WorkFolder,
+    archive::{self, BackupManifest},
+    blocking, install_archive, require_room,
+};
+use crate::{ControlError, Core, Result, base::data_version::UPGRADE_BACKUP};
+
+/// The folder that keeps the files of SQLite after a move.
+pub(crate) const MOVED_FOLDER: &str = "moved-to-postgresql";
+/// With a time after it, the folder that keeps the files that a restore has replaced.
+pub(crate) const BEFORE_RESTORE: &str = "before-restore-";
+
+/// Destroys a person's keys in all copies. Returns those that it could not change; the log says why.
+pub(crate) async fn erase(
+    core: &Core,
+    subject: Option<&str>,
+    name: Option<&str>,
+) -> Result<Vec<PathBuf>> {
+    let mut remaining = Vec::new();
+    for copy in list(&core.data_dir).map_err(ControlError::file(&core.data_dir))? {
+        let erased = if copy.ends_with(UPGRADE_BACKUP) {
+            Box::pin(erase_in_backup(core, &copy, subject, name)).await
+        } else {
+            erase_in_file(core, &copy, subject, name).await.map(|_| ())
+        };
+        if let Err(error) = erased {
+            tracing::warn!(?error, "cannot erase a person in {}", copy.display());
+            remaining.push(copy);
+        }
+    }
+    Ok(remaining)
+}
+
+fn list(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut copies = vec![
+        directory.join(UPGRADE_BACKUP),
+        directory.join(MOVED_FOLDER).join(AUDIT_FILE),
+    ];
+    for entry in fs::read_dir(directory)? {
+        let name = entry?.file_name();
+        if name.to_string_lossy().starts_with(BEFORE_RESTORE) {
+            copies.push(directory.join(name).join(AUDIT_FILE));
+        }
+    }
+    copies.retain(|copy| match copy.metadata() {
+        Ok(found) => found.len() > 0,
+        Err(error) => error.kind() != io::ErrorKind::NotFound,
+    });
+    Ok(copies)
+}
+
+/// Returns whether the file had keys of the person.
+async fn erase_in_file(
+    core: &Core,
+    file: &Path,
+    subject: Option<&str>,
+    name: Option<&str>,
+) -> Result<bool> {
+    // SQLite writes the whole file again, through its write-ahead log.
+    let size = file.metadata().map_err(ControlError::file(file))?.len();
+    require_room(&core.data_dir, size)?;
+    Ok(Box::pin(erase_in_copy(&core.log, file, subject, name)).await?)
+}
+
+/// Packs the backup again with its time, its version and its schema, so that the earlier version still restores it.
+async fn erase_in_backup(
+    core: &Core,
+    backup: &Path,
+    subject: Option<&str>,
+    name: Option<&str>,
+) -> Result<()> {
+    let work = WorkFolder::acquire(&core.data_dir).await?;
+    let keys = signing_keys::trusted(&core.log).await?;
+    let source = File::open(backup).map_err(ControlError::file(backup))?;
+    let folder = work.path().to_owned();
+    let unpacked =
+        blocking(move || archive::unpack(source, &folder, Some(keys.as_slice()))).await?;
+    let old = unpacked.ok_or_else(|| archive::damaged("this installation has not signed it"))?;
+    if !erase_in_file(core, &work.path().join(AUDIT_FILE), subject, name).await? {
+        return Ok(());
+    }
+    let directory = core.data_dir.clone();
+    let backup = backup.to_owned();
+    blocking(move || {
+        let folder = work.path();
+        let manifest = BackupManifest {
+            version: old.version,
+            ..BackupManifest::of(folder, old.at).map_err(ControlError::file(folder))?
+        };
+        // The keys in the backup are those that signed it, so the same public keys verify it.
+        let note = signing_keys::sign_in_directory(folder, &manifest.text())?;
+        let file = folder.join("archive");
+        archive::pack(folder, &manifest, &note, &file).map_err(ControlError::file(&file))?;
+        install_archive(&file, &directory, &backup)
+    })
+    .await
+}
