@@ -68,6 +68,8 @@ pub struct RestorableSnapshot {
     pub is_encrypted: bool,
     /// Its newest restore test.
     pub test: Option<RestoreTest>,
+    /// Without a server: the public keys that were trusted. Empty if the user has done without a key.
+    pub trusted_keys: Vec<String>,
 }
 
 /// How a backend gets its data back.

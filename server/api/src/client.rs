@@ -349,14 +349,24 @@ async fn send_once(request: RequestBuilder) -> Result<Response, ClientError> {
     if status.is_success() {
         return Ok(response);
     }
-    Err(response
-        .json()
-        .await
-        .map_or(ClientError::NotQuorate(status), ClientError::Problem))
+    let body = read_body(response).await.unwrap_or_default();
+    Err(serde_json::from_slice(&body).map_or(ClientError::NotQuorate(status), ClientError::Problem))
+}
+
+async fn read_body(mut response: Response) -> Result<Vec<u8>, ClientError> {
+    let status = response.status();
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await.map_err(ClientError::Incomplete)? {
+        body.extend_from_slice(&chunk);
+        if body.len() > quorate_limits::API_RESPONSE_BYTES.most_usize() {
+            return Err(ClientError::NotQuorate(status));
+        }
+    }
+    Ok(body)
 }
 
 async fn read<T: DeserializeOwned>(response: Response) -> Result<Received<T>, ClientError> {
     let status = response.status();
-    let body = response.bytes().await.map_err(ClientError::Incomplete)?;
+    let body = read_body(response).await?;
     Received::from_json(serde_json::from_slice(&body).map_err(|_| ClientError::NotQuorate(status))?)
 }

@@ -81,6 +81,14 @@ pub async fn trusted_in(directory: &Path) -> Result<Vec<VerifierKey>, LogError> 
     public_keys(&KeyFile::of(directory), &former)
 }
 
+/// The public keys that sign now, from the key file in `directory`. Works without the log.
+///
+/// # Errors
+/// `Unavailable`.
+pub fn current_in(directory: &Path) -> Result<Vec<VerifierKey>, LogError> {
+    public_keys(&KeyFile::of(directory), &[])
+}
+
 fn public_keys(file: &KeyFile, former: &[String]) -> Result<Vec<VerifierKey>, LogError> {
     let current = file.read()?.into_iter().map(|key| key.public().clone());
     let former = former.iter().filter_map(|key| VerifierKey::parse(key).ok());

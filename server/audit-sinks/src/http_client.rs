@@ -11,9 +11,6 @@ use tokio_util::io::ReaderStream;
 
 use crate::{CALL, CONNECT, FILE, PACE, SinkError, TlsCredentials};
 
-/// Maximum length of a response that is read.
-const MAX_RESPONSE: usize = 1024 * 1024;
-
 pub fn client(tls: &TlsCredentials) -> Result<Client, SinkError> {
     client_builder(&tls.settings())?
         .connect_timeout(CONNECT)
@@ -66,7 +63,7 @@ pub async fn text(mut answer: Response) -> Result<String, String> {
     let mut body = Vec::new();
     while let Some(chunk) = answer.chunk().await.map_err(|error| words(&error))? {
         body.extend_from_slice(&chunk);
-        if body.len() > MAX_RESPONSE {
+        if body.len() > quorate_limits::SERVICE_RESPONSE_BYTES.most_usize() {
             return Err("its response is too large".to_owned());
         }
     }

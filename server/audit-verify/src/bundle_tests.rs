@@ -192,6 +192,7 @@ fn without_key_report_notes_self_signed_bundle() {
     let report = verify(&bundle(&entries(3)), &[], &[]).unwrap();
     assert!(report.holds());
     assert!(report.to_string().contains("checked with its own key"));
+    assert!(!report.to_string().contains("proved"), "{report}");
 }
 
 /// c2sp.org/signed-note: a name alone does not identify a key.

@@ -5,6 +5,9 @@ use crate::tree::Hash;
 /// Maximum number of listed faults and notes; the rest is only counted.
 const MAX_LINES: usize = 20;
 
+/// As wide as the first column.
+pub const PROVED: &str = "proved    ";
+
 /// What a checkpoint from outside of the log is called in faults.
 pub(crate) const EXTERNAL_COPY: &str = "the external copy";
 
@@ -88,6 +91,12 @@ impl Report {
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.holds() && self.gaps.is_empty()
+    }
+
+    /// The first column of a line that has passed. Only a trusted key proves anything.
+    #[must_use]
+    pub const fn verdict(&self) -> &'static str {
+        if self.pinned { PROVED } else { "consistent" }
     }
 
     #[must_use]
@@ -180,7 +189,7 @@ impl std::fmt::Display for Report {
         if !self.pinned && self.holds() {
             writeln!(
                 f,
-                "note       no trusted key was given, so the {} was checked with its own key. Compare the key above with the one that you know, or give it with --key",
+                "note       no trusted key was given, so the {} was checked with its own key, and may be forged. Give the key that you know with --key",
                 self.what
             )?;
         }
@@ -209,22 +218,23 @@ impl std::fmt::Display for Report {
         } else {
             "in order, unchanged, but NOT COMPLETE"
         };
+        let verdict = self.verdict();
         match (self.holds(), self.hidden) {
             (false, _) => return write!(f, "NOT PROVED"),
             (true, 0) => write!(
                 f,
-                "proved     entries 1 to {}: {complete}",
+                "{verdict} entries 1 to {}: {complete}",
                 self.size.saturating_sub(self.unsigned)
             ),
             (true, _) if self.removed.is_some() => write!(
                 f,
-                "proved     entries {} to {}: {complete}; only the hashes of earlier entries",
+                "{verdict} entries {} to {}: {complete}; only the hashes of earlier entries",
                 self.hidden + 1,
                 self.size.saturating_sub(self.unsigned)
             ),
             (true, hidden) => write!(
                 f,
-                "proved     {} entries are unchanged and at their places in the log of {}; {hidden} others are not shown, and whether they match the filter is not verified",
+                "{verdict} {} entries are unchanged and at their places in the log of {}; {hidden} others are not shown, and whether they match the filter is not verified",
                 self.shown, self.size
             ),
         }?;

@@ -104,7 +104,10 @@ pub use quorate_audit_log::{
     pending_acknowledgement, people as audit_people,
     reports::{ReportFile, ReportPlan, ReportRecipient},
     retention::Retention,
-    signing_keys::{generate as generate_signing_key, trusted_in as installation_keys},
+    signing_keys::{
+        current_in as current_signing_keys, generate as generate_signing_key,
+        trusted_in as installation_keys,
+    },
     verify_copied_entries, verify_log,
 };
 pub use quorate_audit_report::Language;

@@ -4,7 +4,7 @@ use std::{
     ffi::OsStr,
     fmt::Display,
     fs::File,
-    io::{Read, Seek as _},
+    io::{BufReader, Read, Seek as _},
     path::{Path, PathBuf},
 };
 
@@ -15,10 +15,11 @@ use quorate_audit_verify::{
     external_copies::ExternalCopies,
     manifest::{Digesting, Manifest},
     note::{SignedNote, VerifierKey, verifier_keys},
-    report::Report,
+    report::{PROVED, Report},
     tlog_proof::{self, TlogProof},
     verify::{self, TrustedInputs},
 };
+use quorate_limits::{FILE_BYTES, check_expansion};
 use rawzip::{FileReader, RECOMMENDED_BUFFER_SIZE, ZipArchive, ZipArchiveEntryWayfinder};
 
 use crate::{exit::Exit, output};
@@ -30,6 +31,9 @@ pub struct VerifyAuditArgs {
     /// Trusted public key, or a file with such keys; repeatable
     #[arg(long = "key", value_name = "FILE|KEY")]
     keys: Vec<String>,
+    /// Check only that the content is consistent, not who has signed it
+    #[arg(long, conflicts_with = "keys")]
+    pub no_key: bool,
     /// External copies of the log: a file of checkpoints or entries, a log file of a syslog server, or
     /// a folder with objects; repeatable
     #[arg(long = "checkpoint", value_name = "FILE|FOLDER")]
@@ -42,13 +46,24 @@ pub struct VerifyAuditArgs {
 impl VerifyAuditArgs {
     /// The server's program verifies a data directory itself.
     pub fn run(self) -> Exit {
+        self.run_with(Vec::new())
+    }
+
+    /// Whether the user has neither given a key nor done without one.
+    #[must_use]
+    pub fn lacks_key(&self) -> bool {
+        self.keys.is_empty() && !self.no_key
+    }
+
+    /// Like [`Self::run`], and also trusts the keys of the installation on this machine.
+    pub fn run_with(self, installation_keys: Vec<VerifierKey>) -> Exit {
         if self.what.is_dir() {
             return output::misused(&format!(
                 "{} is a directory. Name an exported file; to verify a data directory, run this command on the server",
                 self.what.display()
             ));
         }
-        self.check_file().unwrap_or_else(|error| {
+        self.check_file(installation_keys).unwrap_or_else(|error| {
             output::print_causes(&error);
             Exit::Failed
         })
@@ -64,8 +79,9 @@ impl VerifyAuditArgs {
         Ok((keys, copies))
     }
 
-    fn check_file(&self) -> anyhow::Result<Exit> {
-        let (keys, copies) = self.trusted()?;
+    fn check_file(&self, installation_keys: Vec<VerifierKey>) -> anyhow::Result<Exit> {
+        let (mut keys, copies) = self.trusted()?;
+        keys.extend(installation_keys);
         let known = TrustedInputs {
             keys: &keys,
             outside: &copies.checkpoints,
@@ -75,6 +91,9 @@ impl VerifyAuditArgs {
             "copies of entries can only be compared with a data directory"
         );
         let mut file = open(&self.what)?;
+        if keys.is_empty() && !self.no_key {
+            return Ok(refuse_without_key("nothing was verified"));
+        }
         let mut beginning = [0; 64];
         let read = file.read(&mut beginning)?;
         let beginning = beginning.get(..read).unwrap_or_default();
@@ -97,8 +116,8 @@ impl VerifyAuditArgs {
             ));
         }
         let path = self.entry.clone().unwrap_or_else(|| entry_of(&self.what));
-        let entry =
-            std::fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
+        let entry = quorate_limits::read_file(&path)
+            .with_context(|| format!("cannot read {}", path.display()))?;
         // A line from records.jsonl may still have its newline.
         let entry = entry.strip_suffix(b"\n").unwrap_or(&entry);
         let checked = TlogProof::parse(&text(&self.what)?)
@@ -130,7 +149,11 @@ impl VerifyAuditArgs {
         }
         let export = self.what.with_extension("");
         let name = export.display().to_string();
-        signed_export(&name, open(&export)?, &text(&self.what)?, keys)
+        let note = text(&self.what)?;
+        Ok(match check_export(&name, open(&export)?, &note, keys)? {
+            Ok(finding) => passed(PROVED, &finding),
+            Err(why) => not_proved(why),
+        })
     }
 }
 
@@ -157,21 +180,20 @@ fn describes(manifest: &Manifest, mut content: impl Read) -> std::io::Result<boo
     Ok(files.any(|file| (file.bytes, file.sha256) == (found.bytes, found.sha256)))
 }
 
-/// Verifies an export with the note that names its digest.
-fn signed_export(
+/// Compares an export with the note that names its digest. Returns what that shows, or why it fails.
+fn check_export(
     name: &str,
     export: File,
     note: &str,
     keys: &[VerifierKey],
-) -> anyhow::Result<Exit> {
+) -> std::io::Result<Result<String, String>> {
     let Some(manifest) = signed_manifest(note, keys) else {
-        return Ok(not_proved(
-            "the manifest is not signed by any of the given keys",
-        ));
+        let why = "the manifest is not signed by any of the given keys";
+        return Ok(Err(why.to_owned()));
     };
     if !describes(&manifest, export)? {
         let why = format!("{name} is not the file that the manifest describes");
-        return Ok(not_proved(why));
+        return Ok(Err(why));
     }
     let entries = match manifest.filter.as_str() {
         "{}" => format!("all {} entries", manifest.size),
@@ -180,11 +202,26 @@ fn signed_export(
             manifest.entries, manifest.size
         ),
     };
-    output::print(format!(
-        "proved     {name} is the file that Quorate exported from {}: {entries}",
+    Ok(Ok(format!(
+        "{name} is the file that Quorate exported from {}: {entries}",
         manifest.origin
+    )))
+}
+
+fn passed(verdict: &str, finding: &str) -> Exit {
+    output::print(format!("{verdict} {finding}"));
+    Exit::Done
+}
+
+/// Ends a command that cannot tell who has signed its input. `outcome` is a clause.
+pub fn refuse_without_key(outcome: &str) -> Exit {
+    output::print_failure(&format!(
+        "{outcome}: without a trusted key, anybody may have signed it"
     ));
-    Ok(Exit::Done)
+    output::print_error(
+        "quorate: add --key FILE, with the output of `quorate audit key list` on the installation that wrote it. If that key is lost, and you trust the source, add --no-key",
+    );
+    Exit::NoTrustedKey
 }
 
 /// The file with the entry that belongs to a proof.
@@ -193,7 +230,7 @@ pub fn entry_of(proof: &Path) -> PathBuf {
 }
 
 fn text(path: &Path) -> anyhow::Result<String> {
-    std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+    quorate_limits::read_text(path).with_context(|| format!("cannot read {}", path.display()))
 }
 
 fn open(path: &Path) -> anyhow::Result<File> {
@@ -209,9 +246,8 @@ fn not_proved(why: impl Display) -> Exit {
 fn read_copies(path: &Path, copies: &mut ExternalCopies) -> anyhow::Result<()> {
     let shown = || path.display().to_string();
     if !path.is_dir() {
-        let bytes = std::fs::read(path).with_context(|| format!("cannot read {}", shown()))?;
-        let read = copies.read(&String::from_utf8_lossy(&bytes));
-        return read.with_context(|| format!("{} contains no checkpoints and no entries", shown()));
+        let read = copies.read_from(BufReader::new(open(path)?));
+        return read.with_context(|| format!("cannot use {}", shown()));
     }
     let mut inside: Vec<PathBuf> = std::fs::read_dir(path)
         .and_then(|all| all.map(|entry| entry.map(|entry| entry.path())).collect())
@@ -255,6 +291,8 @@ pub fn public_keys(arguments: &[String]) -> anyhow::Result<Vec<VerifierKey>> {
 const DAMAGED: &str = "cannot read the ZIP file";
 /// In a ZIP file's end of central directory record, in bytes (PKWARE's APPNOTE.TXT, 4.3.16).
 const COMMENT_LENGTH_OFFSET: u64 = 20;
+/// An exported ZIP file has four.
+const MAX_ZIP_MEMBERS: usize = 100;
 
 /// Whether a file begins like a ZIP file.
 fn is_zip(beginning: &[u8]) -> bool {
@@ -287,14 +325,16 @@ fn name_same_keys(comment: &str, note: &str) -> bool {
     }
 }
 
-/// Verifies that a ZIP file is the one that Quorate exported, then its bundle and its report.
+/// Verifies that a ZIP file is the one that Quorate exported, then its bundle and its report. Without trusted
+/// keys, those of the bundle must have signed all of it.
 fn verify_zip(file: &File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
     let mut buffer = vec![0; RECOMMENDED_BUFFER_SIZE];
     let archive = ZipArchive::from_file(file.try_clone()?, &mut buffer).context(DAMAGED)?;
-    let comment = std::io::read_to_string(archive.comment()).unwrap_or_default();
-    if !known.keys.is_empty()
-        && !is_signed_zip(file, &archive, &comment, known.keys).context(DAMAGED)?
-    {
+    let comment = FILE_BYTES.read_text(archive.comment()).unwrap_or_default();
+    let is_signed =
+        |keys: &[VerifierKey]| is_signed_zip(file, &archive, &comment, keys).context(DAMAGED);
+    let has_keys = !known.keys.is_empty();
+    if has_keys && !is_signed(known.keys)? {
         return Ok(not_proved(CHANGED));
     }
     let mut found = Vec::new();
@@ -302,7 +342,12 @@ fn verify_zip(file: &File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
     while let Some(entry) = entries.next_entry().context(DAMAGED)? {
         let name = String::from_utf8_lossy(entry.file_path().as_ref()).into_owned();
         found.push((name, entry.wayfinder()));
+        anyhow::ensure!(
+            found.len() <= MAX_ZIP_MEMBERS,
+            "the ZIP file has too many files"
+        );
     }
+    let compressed = file.metadata()?.len();
     let unpacked = |ending: &str| -> anyhow::Result<(String, File)> {
         let mut members = found
             .iter()
@@ -310,27 +355,37 @@ fn verify_zip(file: &File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
         let (Some((name, location)), None) = (members.next(), members.next()) else {
             anyhow::bail!("the ZIP file must have exactly one {ending} file");
         };
-        let file = unpack(&archive, *location).with_context(|| format!("cannot unpack {name}"))?;
+        let context = || format!("cannot unpack {name}");
+        if !has_keys {
+            check_expansion(compressed, location.uncompressed_size_hint()).with_context(context)?;
+        }
+        let file = unpack(&archive, *location).with_context(context)?;
         Ok((name.clone(), file))
     };
-    let (_, records) = unpacked(".tar")?;
-    let mut proof = match verify::bundle(records, known) {
-        Ok(proof) => proof,
+    let note = FILE_BYTES.read_text(unpacked(".pdf.manifest")?.1);
+    let note = note.context("cannot read the manifest of the report")?;
+    let (name, report) = unpacked(".pdf")?;
+    let (_, mut records) = unpacked(".tar")?;
+    let checked = verify::own_keys(&mut records)
+        .and_then(|own_keys| Ok((own_keys, verify::bundle(records, known)?)));
+    let (own_keys, proof) = match checked {
+        Ok(checked) => checked,
         Err(error) => return Ok(not_proved(error)),
     };
-    let (name, report) = unpacked(".pdf")?;
-    let note = std::io::read_to_string(unpacked(".pdf.manifest")?.1)?;
-    if known.keys.is_empty() {
-        proof.note(format!("{name} is only checked with --key"));
-    } else if !name_same_keys(&comment, &note) {
+    let keys = if has_keys { known.keys } else { &own_keys[..] };
+    let is_unchanged = has_keys || is_signed(keys)?;
+    if !is_unchanged || !name_same_keys(&comment, &note) {
         return Ok(not_proved(CHANGED));
     }
+    let finding = match check_export(&name, report, &note, keys)? {
+        Ok(finding) => finding,
+        Err(why) => return Ok(not_proved(why)),
+    };
     // Readers go by the last line, so nothing may follow a failure.
-    let exit = print_report(&proof);
-    if known.keys.is_empty() || !proof.is_complete() {
-        return Ok(exit);
-    }
-    signed_export(&name, report, &note, known.keys)
+    Ok(match print_report(&proof) {
+        Exit::Done => passed(proof.verdict(), &finding),
+        failed => failed,
+    })
 }
 
 /// Unpacks a file to a temporary one, which disappears when closed.
@@ -341,6 +396,7 @@ fn unpack(
     let entry = archive.get_entry(location)?;
     let content = DeflateDecoder::new(entry.reader());
     let mut file = tempfile::tempfile()?;
+    // The reader fails as soon as there is more than the announced size.
     std::io::copy(&mut entry.verifying_reader(content), &mut file)?;
     file.rewind()?;
     Ok(file)

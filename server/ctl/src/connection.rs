@@ -162,7 +162,7 @@ pub(crate) fn api_token() -> Option<String> {
 
 fn read_authorities(path: Option<&Path>) -> anyhow::Result<Option<String>> {
     let read = |path: &Path| {
-        std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+        quorate_limits::read_text(path).with_context(|| format!("cannot read {}", path.display()))
     };
     path.map(read).transpose()
 }

@@ -19,6 +19,8 @@ pub enum Exit {
     NotAllowed,
     /// Other people have to approve the change first.
     WaitsForApproval,
+    /// Nothing shows who has signed the file.
+    NoTrustedKey,
 }
 
 impl Exit {
@@ -34,6 +36,7 @@ impl Exit {
             Self::NobodyAnswered => 6,
             Self::NotAllowed => 7,
             Self::WaitsForApproval => 8,
+            Self::NoTrustedKey => 9,
         }
     }
 }

@@ -21,7 +21,8 @@ pub const CONVENTIONS: &str = "\
 Output has colour on a terminal. NO_COLOR=1 turns it off, and CLICOLOR_FORCE=1 keeps it in a pipe.
 
 Exit codes: 0 done, 1 failed, 2 wrong usage or configuration, 3 refused as unsafe, 4 the cluster has
-changed since the preview, 5 result unknown, 6 no connection, 7 not allowed, 8 waits for approval.";
+changed since the preview, 5 result unknown, 6 no connection, 7 not allowed, 8 waits for approval,
+9 no trusted key.";
 
 /// Call this before any command runs.
 pub fn prepare_process() {

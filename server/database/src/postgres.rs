@@ -63,7 +63,7 @@ impl Postgres {
     /// `Configuration` if the directory cannot be read.
     pub fn of(directory: &Path) -> sqlx::Result<Option<Self>> {
         let pointer = Self::pointer(directory);
-        match std::fs::read(&pointer) {
+        match quorate_limits::read_file(&pointer) {
             Ok(path) => {
                 let url_file = std::ffi::OsString::from_vec(path.trim_ascii_end().to_vec()).into();
                 Ok(Some(Self { url_file }))
@@ -114,7 +114,7 @@ impl Postgres {
     /// No error quotes the URL.
     fn read_url(&self) -> sqlx::Result<(PgConnectOptions, Option<Tunnel>)> {
         let file = self.url_file.display();
-        let text = std::fs::read_to_string(&self.url_file);
+        let text = quorate_limits::read_text(&self.url_file);
         let text = text.map_err(|error| misconfigured(format!("cannot read {file}: {error}")))?;
         let invalid = || {
             misconfigured(format!(

@@ -27,7 +27,9 @@ impl StateFiles {
     /// An error of the file system or of the database.
     pub async fn read(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
         let Some(shared) = &self.shared else {
-            return match tokio::fs::read(self.directory.join(name)).await {
+            let path = self.directory.join(name);
+            let read = move || quorate_limits::STATE_FILE_BYTES.read(std::fs::File::open(path)?);
+            return match tokio::task::spawn_blocking(read).await? {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
                 read => read.map(Some),
             };

@@ -140,7 +140,7 @@ enum KeyCommand {
 impl AuditArgs {
     pub fn run(self) -> Exit {
         if let AuditCommand::Verify(arguments) = self.command {
-            return verify::run(arguments);
+            return verify::run(arguments, &self.instance_args);
         }
         if let AuditCommand::Read(read) = self.command {
             return read.run();

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_control::{Control, Operator, Postgres, select_database};
+use quorate_audit_verify::note::VerifierKey;
+use quorate_control::{Control, Operator, Postgres, installation_keys, select_database};
 use quorate_ctl::{Exit, output};
 use quorate_model::{AccessRole, ClusterSelector, Grant};
 
@@ -42,6 +43,18 @@ struct Location {
 }
 
 impl InstanceArgs {
+    /// The public keys of the instance. Empty if there is none, or if the user cannot read them.
+    pub fn readable_keys(&self) -> Vec<VerifierKey> {
+        let data_dir = self.data.clone().or_else(|| {
+            let file = self.config.as_deref();
+            let configuration =
+                Configuration::read(file.unwrap_or(Path::new(INSTALLED_CONFIGURATION)));
+            Some(configuration.ok()?.data_dir)
+        });
+        let keys = data_dir.and_then(|data_dir| own_keys(&data_dir).ok());
+        keys.unwrap_or_default()
+    }
+
     /// Runs `command` on the instance, with the rights of the data directory's owner.
     pub fn run<F>(&self, command: impl FnOnce(Instance) -> F) -> Exit
     where
@@ -138,9 +151,23 @@ impl Instance {
     }
 }
 
+/// The public keys of the installation in `data_dir`, for a command that acts as its caller. Empty if there is none.
+pub fn own_keys(data_dir: &Path) -> anyhow::Result<Vec<VerifierKey>> {
+    let read = || {
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
+        Ok(runtime.block_on(installation_keys(data_dir))?)
+    };
+    match data_dir.try_exists() {
+        Ok(false) => Ok(Vec::new()),
+        _ => privileges::read_as_owner(data_dir, read),
+    }
+}
+
 /// What the server's last run wrote into this file of the data directory.
 pub fn last_run(data_dir: &Path, file: &str) -> Option<String> {
-    let text = std::fs::read_to_string(data_dir.join(file)).ok()?;
+    let text = quorate_limits::read_text(data_dir.join(file)).ok()?;
     let text = text.trim();
     (!text.is_empty()).then(|| text.to_owned())
 }

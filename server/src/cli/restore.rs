@@ -10,8 +10,15 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use quorate_control::{Restore, RestoreOptions, StorageSettings};
-use quorate_ctl::{Exit, audit_verify::public_keys, output};
+use quorate_audit_verify::note::VerifierKey;
+use quorate_control::{
+    Restore, RestoreOptions, StorageSettings, current_signing_keys, installation_keys,
+};
+use quorate_ctl::{
+    Exit,
+    audit_verify::{public_keys, refuse_without_key},
+    output,
+};
 use quorate_domain::text::CONFIRM_RESTORE;
 use quorate_model::Timestamp;
 use quorate_object_storage::{BackupName, decrypt};
@@ -22,6 +29,7 @@ use super::{
 };
 
 const LATEST: &str = "latest";
+const NOT_RESTORED: &str = "the backup was not restored";
 const AGE_HEADER: [u8; 18] = *b"age-encryption.org";
 /// How far the clock of the lost machine may have been ahead of this one.
 const CLOCK_TOLERANCE_MS: u64 = 60 * 60 * 1_000;
@@ -37,9 +45,13 @@ pub struct RestoreArgs {
     /// File with the secret key of age that decrypts the backup
     #[arg(long, value_name = "FILE")]
     identity: Option<PathBuf>,
-    /// Public key of the audit log that must have signed the backup, or a file of such keys
+    /// Public key of the audit log that must have signed the backup, or a file of such keys. Default: those
+    /// of this installation
     #[arg(long = "key", value_name = "KEYS")]
     keys: Vec<String>,
+    /// Do not check who has signed the backup
+    #[arg(long, conflicts_with = "keys")]
+    no_key: bool,
     /// Restore the backup even if its audit log fails the verification
     #[arg(long)]
     accept_log_faults: bool,
@@ -61,9 +73,13 @@ impl RestoreArgs {
                 .iter()
                 .any(|cluster| cluster.registration.policy.is_some())
         });
+        let keys = self.trusted_keys(&installation.data_dir).await?;
+        if keys.as_ref().is_some_and(Vec::is_empty) {
+            return Ok(refuse_without_key(NOT_RESTORED));
+        }
         let mut options = RestoreOptions {
             named_time: None,
-            keys: privileges::as_caller(|| Ok(public_keys(&self.keys)))??,
+            keys,
             accepts_log_faults: self.accept_log_faults,
             has_policies,
         };
@@ -80,7 +96,14 @@ impl RestoreArgs {
                 .with_context(|| format!("cannot read {}", self.backup.display()))?,
         };
         let source = decrypted(source, self.identity.as_deref(), &restore)?;
-        let restored = restore.finish(source, options).await?;
+        let Some(restored) = restore.finish(source, options).await? else {
+            if self.keys.is_empty() {
+                return Ok(refuse_without_key(NOT_RESTORED));
+            }
+            bail!(
+                "none of the given keys has signed the backup. It is from another installation, or somebody has changed it. Use another backup, or the key that signed the audit log at that time"
+            );
+        };
         output::print(format!("restored the backup of {}", restored.at.in_words()));
         output::print_lines(restored.report.to_string().trim_end());
         if let Some(folder) = restored.set_aside {
@@ -98,13 +121,22 @@ impl RestoreArgs {
         output::print_lines(format!(
             "\nAll access is suspended. Start Quorate. {CONFIRM_RESTORE}"
         ));
-        if self.storage.is_some() && self.keys.is_empty() {
-            output::print_error(
-                "warning: the origin is unchecked: anybody who can write to the storage may have replaced \
-                 this backup. Give Quorate's public key with --key",
-            );
-        }
         Ok(Exit::Done)
+    }
+
+    /// `None` if the user does without a key.
+    async fn trusted_keys(&self, data_dir: &Path) -> anyhow::Result<Option<Vec<VerifierKey>>> {
+        if self.no_key {
+            return Ok(None);
+        }
+        if !self.keys.is_empty() {
+            let keys = privileges::as_caller(|| Ok(public_keys(&self.keys)))??;
+            return Ok(Some(keys));
+        }
+        // A damaged log is a reason for a restore. Then only its retired keys are unknown.
+        let keys = installation_keys(data_dir).await;
+        let keys = keys.or_else(|_| current_signing_keys(data_dir));
+        Ok(Some(keys.unwrap_or_default()))
     }
 
     async fn download(

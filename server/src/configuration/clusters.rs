@@ -194,7 +194,7 @@ impl ConfiguredCluster {
     }
 
     fn file(&self, key: &str, path: &str) -> Result<Vec<u8>, String> {
-        std::fs::read(path)
+        quorate_limits::read_file(path)
             .map_err(|error| format!("cluster {}: cannot read {key} {path}: {error}", self.name()))
     }
 }

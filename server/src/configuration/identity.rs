@@ -235,7 +235,7 @@ impl ProxyMode {
 
 fn read_secret(key: &str, path: &Path, min_length: usize) -> Result<Secret, String> {
     let shown = path.display();
-    let text = std::fs::read_to_string(path)
+    let text = quorate_limits::read_text(path)
         .map_err(|error| format!("identity.{key}: cannot read {shown}: {error}"))?;
     match text.trim() {
         "" => Err(format!("identity.{key}: {shown} is empty")),

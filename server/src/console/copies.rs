@@ -245,5 +245,5 @@ pub fn secret(path: &Path) -> anyhow::Result<Secret> {
 }
 
 pub fn text(path: &Path) -> anyhow::Result<String> {
-    std::fs::read_to_string(path).with_context(|| format!("cannot read {}", path.display()))
+    quorate_limits::read_text(path).with_context(|| format!("cannot read {}", path.display()))
 }

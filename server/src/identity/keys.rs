@@ -76,7 +76,7 @@ impl KeySource {
             .map_err(|error| format!("cannot request keys: {error}"))?;
         let mut cached = Vec::new();
         if let KeyLocation::File(path) = &location {
-            let bytes = std::fs::read(path)
+            let bytes = quorate_limits::read_file(path)
                 .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
             let keys = jwks::read(&bytes).map_err(|wrong| format!("{} {wrong}", path.display()))?;
             cached = dated(keys);
@@ -155,8 +155,10 @@ impl KeySource {
     async fn read(&self, kid: &str) -> Result<Vec<Key>, String> {
         match &self.0.location {
             KeyLocation::File(path) => {
-                let bytes = tokio::fs::read(path)
+                let file = path.clone();
+                let bytes = tokio::task::spawn_blocking(move || quorate_limits::read_file(file))
                     .await
+                    .unwrap_or_else(|error| Err(error.into()))
                     .map_err(|error| format!("{}: {error}", path.display()))?;
                 jwks::read(&bytes)
             }
@@ -184,7 +186,11 @@ impl KeySource {
         if !response.status().is_success() {
             return Err(format!("the response was {}", response.status()));
         }
-        let body = http::body(&mut response, jwks::MAX_SIZE).await;
+        let body = http::body(
+            &mut response,
+            quorate_limits::PROVIDER_RESPONSE_BYTES.most_usize(),
+        )
+        .await;
         body.map_err(failed)?
             .ok_or_else(|| "the response is too large".to_owned())
     }

@@ -25,7 +25,7 @@ pub fn own_user_ids() -> Vec<u32> {
 }
 
 fn named(name: &str, accounts: &Path) -> Result<u32, String> {
-    let text = std::fs::read_to_string(accounts)
+    let text = quorate_limits::read_text(accounts)
         .map_err(|error| format!("cannot read {}: {error}", accounts.display()))?;
     let found = text.lines().find_map(|line| {
         let mut fields = line.split(':');

@@ -36,6 +36,7 @@ mod file_modes;
 mod groups;
 mod headers;
 mod health;
+mod hostile_files;
 mod killed_changes;
 mod laptop;
 mod listeners;

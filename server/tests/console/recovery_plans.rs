@@ -454,6 +454,7 @@ mod full {
         assert_is_runbook(&printed, &plan);
         let fetch = format!("quorate snapshot fetch {id} --cluster sim --config {file}");
         assert!(printed.contains(&fetch), "{printed}");
+        assert!(printed.contains(key.trim()), "{printed}");
         assert!(!fs::exists(lost).unwrap());
     }
 }

@@ -105,7 +105,7 @@ async fn fetch_ignores_missing_and_damaged_copies() {
     }
     std::fs::write(file("damaged/snapshots/blue/1.snap"), "b snapshot").unwrap();
     let mut fetch = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    fetch.args(["snapshot", "fetch", "1", "--config"]);
+    fetch.args(["snapshot", "fetch", "1", "--no-key", "--config"]);
     fetch
         .arg(file("recovery.toml"))
         .arg("--out")

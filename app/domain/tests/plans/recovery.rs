@@ -166,6 +166,7 @@ fn published_command(kind: Kind) -> Option<Vec<String>> {
 
 fn snapshot(kind: Kind, id: &str, lacks: u64) -> RestorableSnapshot {
     RestorableSnapshot {
+        trusted_keys: Vec::new(),
         id: id.to_owned(),
         at: NOW.minus_ms(60_000 + lacks * 1_000),
         index: Some(COMMIT_INDEX - lacks),

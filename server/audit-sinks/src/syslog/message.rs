@@ -38,7 +38,7 @@ pub struct Sender {
 
 impl Default for Sender {
     fn default() -> Self {
-        let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+        let name = quorate_limits::read_text("/proc/sys/kernel/hostname").unwrap_or_default();
         Self {
             hostname: printable(name.trim(), MAX_HOSTNAME),
             process: std::process::id(),

@@ -11,7 +11,8 @@ use std::{
 
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use quorate_audit_log::{AUDIT_FILE, KEY_FILE, LATCH_FILE, STATE_FILES};
-use quorate_audit_verify::note::{SignedNote, VerifierKey};
+use quorate_audit_verify::note::{NoteError, SignedNote, VerifierKey};
+use quorate_limits::{BoundedArchive, FILE_BYTES};
 use quorate_model::Timestamp;
 use quorate_object_storage::Digest;
 use serde::{Deserialize, Serialize};
@@ -29,7 +30,6 @@ const MANIFEST: &str = "MANIFEST";
 /// Separates manifests from everything else that the same keys sign.
 const CONTEXT: &str = "quorate backup manifest v";
 const FORMAT: &str = "1\n";
-const MAX_MANIFEST_BYTES: u64 = 64 * 1024;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct BackupManifest {
@@ -58,14 +58,13 @@ impl BackupManifest {
         format!("{CONTEXT}{FORMAT}{}\n", serde_json::json!(self))
     }
 
-    /// With `keys`, one of them must have signed it.
-    fn open(note: &str, keys: &[VerifierKey]) -> Result<Self> {
+    /// `None` if there are `keys`, and none of them has signed it.
+    fn open(note: &str, keys: Option<&[VerifierKey]>) -> Result<Option<Self>> {
         let note = SignedNote::parse(note).map_err(|_| damaged("its manifest is unreadable"))?;
-        if !keys.is_empty() && note.signers(keys).is_err() {
-            return Err(ControlError::invalid(
-                "none of the given keys has signed the backup",
-                "It is from another installation, or somebody has changed it. Use another backup, or the key that signed the audit log at that time.",
-            ));
+        match keys.map(|keys| note.signers(keys)) {
+            None | Some(Ok(_)) => {}
+            Some(Err(NoteError::NotSigned)) => return Ok(None),
+            Some(Err(_)) => return Err(damaged("its manifest was changed after it was signed")),
         }
         let text = note.text().strip_prefix(CONTEXT);
         let text = text.ok_or_else(|| damaged("it has no manifest"))?;
@@ -79,7 +78,7 @@ impl BackupManifest {
         } else if !required.all(|name| manifest.files.contains_key(name)) {
             Err(damaged("it lacks a database or the signing key"))
         } else {
-            Ok(manifest)
+            Ok(Some(manifest))
         }
     }
 }
@@ -111,27 +110,27 @@ pub(super) fn pack(
 }
 
 /// Writes the files of an untrusted archive into `folder`. No path, mode or link of the archive is used.
+/// If there are `keys`, and none of them has signed it, writes nothing and returns `None`.
 pub(crate) fn unpack(
     source: impl Read,
     folder: &Path,
-    keys: &[VerifierKey],
-) -> Result<BackupManifest> {
+    keys: Option<&[VerifierKey]>,
+) -> Result<Option<BackupManifest>> {
     // The error of a header quotes its bytes.
     let unreadable = |_: io::Error| damaged("it is truncated, damaged, or another kind of file");
-    let mut archive = tar::Archive::new(GzDecoder::new(source));
-    let mut members = archive.entries().map_err(unreadable)?.raw(true);
+    let mut archive = BoundedArchive::new(GzDecoder::new(source));
+    let mut members = archive.files().map_err(unreadable)?;
     let first = members.next().ok_or_else(|| damaged("it is empty"))?;
-    let mut first = first.map_err(unreadable)?.take(MAX_MANIFEST_BYTES);
-    let mut note = String::new();
-    first.read_to_string(&mut note).map_err(unreadable)?;
-    let manifest = BackupManifest::open(&note, keys)?;
+    let note = first.and_then(|first| FILE_BYTES.read_text(first));
+    let Some(manifest) = BackupManifest::open(&note.map_err(unreadable)?, keys)? else {
+        return Ok(None);
+    };
     let sizes = manifest.files.values().map(|digest| digest.bytes);
     require_room(folder, sizes.fold(0, u64::saturating_add))?;
     for (name, digest) in &manifest.files {
         let member = members.next().ok_or_else(|| damaged("a file is missing"))?;
         let mut member = member.map_err(unreadable)?;
-        let is_listed = *member.path_bytes() == *name.as_bytes() && member.size() == digest.bytes;
-        if !is_listed || !member.header().entry_type().is_file() {
+        if member.name != *name || member.size != digest.bytes {
             return Err(damaged("its files differ from its manifest"));
         }
         let path = folder.join(name);
@@ -146,7 +145,7 @@ pub(crate) fn unpack(
     }
     match members.next().transpose().map_err(unreadable)? {
         Some(_) => Err(damaged("it has a file that its manifest does not list")),
-        None => Ok(manifest),
+        None => Ok(Some(manifest)),
     }
 }
 

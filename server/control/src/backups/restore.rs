@@ -22,7 +22,9 @@ use crate::{
     backups::{
         WorkFolder, archive,
         archive::{BackupManifest, DATABASES},
-        blocking, require_sqlite,
+        blocking,
+        own_copies::BEFORE_RESTORE,
+        require_sqlite,
         schedule::PROGRESS_FILE,
     },
     base::{database, database::STORE_FILE, schema::SCHEMA},
@@ -39,8 +41,8 @@ pub struct Restore {
 }
 
 pub struct RestoreOptions {
-    /// One of them must have signed the backup. Empty: its origin is not checked.
-    pub keys: Vec<VerifierKey>,
+    /// One of them must have signed the backup. `None`: its origin is not checked.
+    pub keys: Option<Vec<VerifierKey>>,
     /// Whether an audit log that fails its verification is restored too.
     pub accepts_log_faults: bool,
     /// Whether the configuration may have policies.
@@ -88,13 +90,21 @@ impl Restore {
     }
 
     /// Checks the backup in `source`, which is not encrypted, and installs it with all access suspended.
+    /// Returns `None`, and changes nothing, if none of the keys has signed it.
     ///
     /// # Errors
     /// `Invalid` for a backup that cannot be used, `File`, `Store`, `AuditUnavailable`.
-    pub async fn finish(self, source: File, options: RestoreOptions) -> Result<RestoredBackup> {
+    pub async fn finish(
+        self,
+        source: File,
+        options: RestoreOptions,
+    ) -> Result<Option<RestoredBackup>> {
         let folder = self.work.path().to_owned();
         let keys = options.keys.clone();
-        let manifest = blocking(move || archive::unpack(source, &folder, &keys)).await?;
+        let unpacked = blocking(move || archive::unpack(source, &folder, keys.as_deref()));
+        let Some(manifest) = unpacked.await? else {
+            return Ok(None);
+        };
         if options.named_time.is_some_and(|named| named != manifest.at) {
             let what = format!(
                 "the backup has another time in its name, but is of {}",
@@ -109,7 +119,7 @@ impl Restore {
         check_database(&folder.join(STORE_FILE), &SCHEMA).await?;
         check_database(&folder.join(AUDIT_FILE), &quorate_audit_log::SCHEMA).await?;
         let trusted = TrustedInputs {
-            keys: &options.keys,
+            keys: options.keys.as_deref().unwrap_or_default(),
             outside: &[],
         };
         let report = verify_log(folder, trusted).await?;
@@ -134,17 +144,17 @@ impl Restore {
         let control = control.map_err(unfinished)?;
         let settling = settle(&control, &manifest, &report, options.has_policies);
         let paused_plans = settling.await.map_err(unfinished)?;
-        Ok(RestoredBackup {
+        Ok(Some(RestoredBackup {
             at: manifest.at,
             report,
             set_aside,
             paused_plans,
-        })
+        }))
     }
 
     fn install(&self, now: Timestamp) -> io::Result<Option<PathBuf>> {
         let directory = &self.directory;
-        let aside = directory.join(format!("before-restore-{}", now.unix_ms()));
+        let aside = directory.join(format!("{BEFORE_RESTORE}{}", now.unix_ms()));
         // SQLite would apply a write-ahead file that stays to the restored database.
         let journals = DATABASES.map(|name| [format!("{name}-wal"), format!("{name}-shm")]);
         let names = archive::file_names().chain([PROGRESS_FILE]);

@@ -232,6 +232,7 @@ impl Snapshots {
 
 fn restorable(snapshot: Snapshot) -> Option<RestorableSnapshot> {
     Some(RestorableSnapshot {
+        trusted_keys: Vec::new(),
         is_encrypted: snapshot.encrypted.is_some()
             || snapshot.copies.iter().any(|copy| copy.encrypted),
         sha256: snapshot.sha256?,

@@ -139,7 +139,7 @@ impl Tunnel {
 
     async fn connect(&self) -> Result<TlsStream<TcpStream>, Box<dyn Error + Send + Sync>> {
         let read = |file: &String| {
-            std::fs::read_to_string(file).map_err(|error| format!("cannot read {file}: {error}"))
+            quorate_limits::read_text(file).map_err(|error| format!("cannot read {file}: {error}"))
         };
         let ca_pem = self.authority.as_ref().map(read).transpose()?;
         let client_pem = match &self.identity {

@@ -33,7 +33,7 @@ fn group() -> String {
 
 fn name_in(file: &str, id: u32) -> String {
     let id = id.to_string();
-    let text = fs::read_to_string(file).unwrap_or_default();
+    let text = quorate_limits::read_text(file).unwrap_or_default();
     let line = text
         .lines()
         .find(|line| line.split(':').nth(2) == Some(&id));

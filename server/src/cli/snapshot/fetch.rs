@@ -4,14 +4,12 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use quorate_ctl::{Exit, output};
+use quorate_ctl::{Exit, audit_verify::refuse_without_key, output};
 use quorate_object_storage::{Signature, SnapshotManifest, StorageError, StoredSnapshot};
 
-use super::source::{SnapshotSource, SourceArgs};
+use super::source::{COMPARED, SnapshotSource, SourceArgs};
 
 pub(super) const LATEST: &str = "latest";
-/// Manifests that are compared to find the latest snapshot.
-const COMPARED: usize = 100;
 /// By how much the clocks of two machines may differ.
 const CLOCK_TOLERANCE_MS: u64 = 3_600_000;
 
@@ -35,10 +33,28 @@ pub struct FetchSnapshotArgs {
 
 impl FetchSnapshotArgs {
     pub async fn run(self) -> anyhow::Result<Exit> {
+        const NOT_FETCHED: &str = "the snapshot was not fetched";
+        if self.source.lacks_key() {
+            return Ok(refuse_without_key(NOT_FETCHED));
+        }
         let id = Some(self.id.as_str()).filter(|id| *id != LATEST);
         let mut source = self.source.open(self.cluster.as_deref(), id).await?;
+        source
+            .listed
+            .retain(|listed| id.is_none_or(|id| listed.name.id == id));
+        let result = self.fetch(&mut source).await;
+        if let Err(error) = &result
+            && source.needs_other_key().await
+        {
+            output::print_causes(error);
+            return Ok(refuse_without_key(NOT_FETCHED));
+        }
+        result
+    }
+
+    async fn fetch(&self, source: &mut SnapshotSource) -> anyhow::Result<Exit> {
         let id = match self.id.as_str() {
-            LATEST => latest(&source).await?.0,
+            LATEST => latest(source).await?.0,
             id => id.to_owned(),
         };
         source.listed.retain(|listed| listed.name.id == id);

@@ -11,7 +11,7 @@ use std::{
 use anyhow::Context as _;
 use clap::Args;
 use quorate_api::{RestoreTestReport, client::ClientError, endpoints::ReportRestoreTest};
-use quorate_ctl::{CtlError, Exit, ServerArgs, output, signals};
+use quorate_ctl::{CtlError, Exit, ServerArgs, audit_verify::refuse_without_key, output, signals};
 use quorate_model::{RestoreFailure, RestoreTest, Secret};
 use quorate_object_storage::{SnapshotManifest, StorageError};
 use quorate_restore_test::{RestoreError, RestoreSetup, Sandbox, SealKeys};
@@ -56,6 +56,9 @@ pub struct TestSnapshotArgs {
 
 impl TestSnapshotArgs {
     pub async fn run(self) -> anyhow::Result<Exit> {
+        if self.source.lacks_key() {
+            return Ok(refuse_without_key("the snapshot was not tested"));
+        }
         let client = self.server.optional_client()?;
         let report = RestoreTestReport::from(self.result().await?);
         if self.json {
@@ -153,10 +156,10 @@ impl TestSnapshotArgs {
         let unreadable = |file: &Path| format!("cannot read {}", file.display());
         Ok(match (&self.seal_key_file, &self.unseal_keys_file) {
             (Some(file), _) => Some(SealKeys::Static(
-                fs::read(file).with_context(|| unreadable(file))?,
+                quorate_limits::read_file(file).with_context(|| unreadable(file))?,
             )),
             (None, Some(file)) => {
-                let keys = fs::read_to_string(file).with_context(|| unreadable(file))?;
+                let keys = quorate_limits::read_text(file).with_context(|| unreadable(file))?;
                 let keys = keys.split_whitespace().map(Secret::new);
                 Some(SealKeys::Shamir(keys.collect()))
             }

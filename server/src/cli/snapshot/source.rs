@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use clap::Args;
 use futures::StreamExt as _;
 use quorate_audit_verify::note::VerifierKey;
-use quorate_control::{SNAPSHOT_DIRECTORY, installation_keys};
+use quorate_control::SNAPSHOT_DIRECTORY;
 use quorate_ctl::{audit_verify::public_keys, output};
 use quorate_model::RestorableSnapshot;
 use quorate_object_storage::{
@@ -19,12 +19,14 @@ use quorate_object_storage::{
 };
 
 use crate::{
-    cli::{INSTALLED_CONFIGURATION, errors, privileges},
+    cli::{INSTALLED_CONFIGURATION, errors, instance::own_keys},
     configuration::Configuration,
 };
 
 /// Manifests that are read at the same time.
 const PARALLEL_READS: usize = 8;
+/// Manifests that are compared to find the latest snapshot.
+pub(super) const COMPARED: usize = 100;
 /// Shown for the data directory in place of the name of a storage.
 const SERVER: &str = "server";
 
@@ -74,6 +76,8 @@ pub struct SnapshotSource {
     /// Whether each storage could be listed.
     pub is_complete: bool,
     keys: Vec<VerifierKey>,
+    /// Whether the user has neither given a key nor done without one.
+    trusts_only_own_keys: bool,
 }
 
 impl SourceArgs {
@@ -110,6 +114,7 @@ impl SourceArgs {
             listed: Vec::new(),
             is_complete: true,
             keys: self.keys(&configuration.data_dir)?,
+            trusts_only_own_keys: self.keys.is_empty() && !self.no_key,
         };
         if source.keys.is_empty() {
             output::print_error(
@@ -149,20 +154,18 @@ impl SourceArgs {
         Ok(source)
     }
 
+    /// Whether this machine has no key, and the user has neither given one nor done without one. A command that
+    /// cannot find out reports why when it opens the source.
+    pub fn lacks_key(&self) -> bool {
+        let keys = || self.keys(&Configuration::read(&self.config)?.data_dir);
+        !self.no_key && self.keys.is_empty() && keys().is_ok_and(|keys| keys.is_empty())
+    }
+
     fn keys(&self, data_dir: &Path) -> anyhow::Result<Vec<VerifierKey>> {
         if self.no_key || !self.keys.is_empty() {
             return public_keys(&self.keys);
         }
-        let read = || {
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()?;
-            Ok(runtime.block_on(installation_keys(data_dir))?)
-        };
-        let keys = match data_dir.try_exists() {
-            Ok(false) => Ok(Vec::new()),
-            _ => privileges::read_as_owner(data_dir, read),
-        };
+        let keys = own_keys(data_dir);
         keys.context("cannot read the keys of this installation; use sudo, or give --key")
     }
 }
@@ -175,6 +178,18 @@ impl SnapshotSource {
         listed.retain(|listed| {
             seen.insert(listed.name.clone()) || !listed.storage.is_data_directory()
         });
+    }
+
+    /// Whether the snapshots are of another installation, whose key the user has not given.
+    pub async fn needs_other_key(&self) -> bool {
+        if !self.trusts_only_own_keys {
+            return false;
+        }
+        let newest = self.listed.get(..COMPARED).unwrap_or(&self.listed);
+        let read = self.read(newest).await.into_iter();
+        let stored = read.filter_map(|(_, stored)| stored.ok());
+        let signatures: Vec<Signature> = stored.map(|stored| stored.signature).collect();
+        !signatures.is_empty() && !signatures.contains(&Signature::Valid)
     }
 
     /// Reads and checks the manifests of these snapshots.
@@ -198,7 +213,12 @@ pub async fn restorable(
     source: &SourceArgs,
     cluster: &str,
 ) -> anyhow::Result<Vec<RestorableSnapshot>> {
+    anyhow::ensure!(
+        !source.lacks_key(),
+        "this machine has no key to check their origin. Add --key FILE, with the output of `quorate audit key list`, or --no-key"
+    );
     let source = source.open(Some(cluster), None).await?;
+    let keys: BTreeSet<String> = source.keys.iter().map(ToString::to_string).collect();
     let read = source.read(&source.listed).await.into_iter();
     let stored = read.filter_map(|(_, stored)| stored.ok());
     let trusted = stored.filter(|stored| stored.signature != Signature::UnknownKey);
@@ -212,6 +232,7 @@ pub async fn restorable(
             origin: manifest.origin,
             is_encrypted: manifest.encrypted.is_some(),
             test: None,
+            trusted_keys: keys.iter().cloned().collect(),
         })
         .collect();
     found.dedup_by(|one, other| one.id == other.id);

@@ -111,7 +111,7 @@ impl ReloadingCertificates {
 
 fn content(files: &TlsFiles) -> Result<PemFiles, String> {
     let read = |key: &str, path: &Path| {
-        std::fs::read(path)
+        quorate_limits::read_file(path)
             .map_err(|error| format!("{key}: cannot read {}: {error}", path.display()))
     };
     let authority = files.client_ca_file.as_deref();

@@ -171,9 +171,6 @@ fn in_body(methods: Option<&[String]>) -> bool {
     !takes("client_secret_basic") && takes("client_secret_post")
 }
 
-/// Maximum size of a response, in bytes.
-const MAX_SIZE: usize = 256 * 1024;
-
 /// Dropped as soon as they are evaluated.
 pub struct Tokens {
     pub id_token: Secret,
@@ -260,7 +257,8 @@ async fn fetch(request: RequestBuilder) -> Result<(StatusCode, Vec<u8>), OidcErr
     };
     let request = request.header(ACCEPT, "application/json");
     let mut response = request.send().await.map_err(failed)?;
-    let body = http::body(&mut response, MAX_SIZE).await.map_err(failed)?;
+    let most = quorate_limits::PROVIDER_RESPONSE_BYTES.most_usize();
+    let body = http::body(&mut response, most).await.map_err(failed)?;
     let too_large = || OidcError::Unreachable("the response is too large".to_owned());
     Ok((response.status(), body.ok_or_else(too_large)?))
 }

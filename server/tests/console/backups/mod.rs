@@ -246,11 +246,13 @@ async fn backup_with_faulty_log_needs_consent() {
     elsewhere.token(&site, "old");
     let change = "DROP TRIGGER entries_never_change; UPDATE entries SET cluster = 'other'";
     execute(&site.data().join("quorate-audit.db"), change).await;
-    elsewhere.expect(0, &site, "quorate backup --out file");
-    let refusal = elsewhere.expect(1, &new, "quorate restore file");
+    let back_up = "quorate backup --out file\nquorate audit key list > keys.txt";
+    elsewhere.expect(0, &site, back_up);
+    let restore = "quorate restore file --key keys.txt";
+    let refusal = elsewhere.expect(1, &new, restore);
     assert!(refusal.contains("fails its verification"), "{refusal}");
     assert!(!new.data().join("quorate.db").exists());
-    elsewhere.expect(0, &new, "quorate restore file --accept-log-faults");
+    elsewhere.expect(0, &new, &format!("{restore} --accept-log-faults"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -290,7 +292,8 @@ async fn restore_ends_sessions_and_pauses_plans_and_policies() {
     let new = tempfile::tempdir().unwrap();
     for (folder, script) in [
         (console.data.path(), "quorate backup --out file"),
-        (new.path(), "quorate restore file"),
+        (console.data.path(), "quorate audit key list > keys.txt"),
+        (new.path(), "quorate restore file --key keys.txt"),
     ] {
         let (code, text) = shell(new.path(), "--data", &folder.join("data"), script);
         assert_eq!(code, 0, "{text}");

@@ -74,7 +74,11 @@ impl Load {
 async fn restore_and_use(file: &Path, accounts: u64, token: &str) {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
-    let printed = quorate(&["restore", file.to_str().unwrap(), "--data"], &data).await;
+    let printed = quorate(
+        &["restore", file.to_str().unwrap(), "--no-key", "--data"],
+        &data,
+    )
+    .await;
     assert!(printed.contains("complete, in order"), "{printed}");
     let console = Running::on(
         ConsoleParts {

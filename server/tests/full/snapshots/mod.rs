@@ -63,7 +63,11 @@ async fn scheduled_snapshot(
     let change = console.end(snapshot["change"].as_str().unwrap()).await;
     assert_eq!(change["requested_by"]["name"], "Schedule nightly");
     assert_eq!(change["state"], "succeeded", "{change}");
-    // Quorate is gone, and only the storage and the key are left.
+    let control = &console.running.control;
+    let operator = control.access.command_line_operator();
+    let keys = control.audit_administration.signing_keys(&operator).await;
+    let key = keys.unwrap().remove(0);
+    // Quorate is gone, and only the storage and the keys are left.
     console.running.stop().await;
 
     let configuration = folder.join("recovery.toml");
@@ -77,7 +81,9 @@ async fn scheduled_snapshot(
     let listed = run(quorate().arg("list").arg("--config").arg(&configuration));
     assert!(listed.contains(id), "{listed}");
     let mut fetch = quorate();
-    fetch.args(["fetch", id, "--config"]).arg(&configuration);
+    fetch
+        .args(["fetch", id, "--key", &key, "--config"])
+        .arg(&configuration);
     fetch.arg("--identity").arg(&identity).arg("--out").arg(out);
     let fetched = run(&mut fetch);
     let sha256 = snapshot["sha256"].as_str().unwrap();

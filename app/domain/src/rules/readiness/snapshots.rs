@@ -238,6 +238,7 @@ impl<'a> ReadinessFacts<'a> {
     /// Stands for a snapshot that is taken now.
     fn next_snapshot(&self) -> RestorableSnapshot {
         RestorableSnapshot {
+            trusted_keys: Vec::new(),
             id: "next".to_owned(),
             at: self.situation.now,
             index: None,

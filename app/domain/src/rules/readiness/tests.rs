@@ -63,6 +63,7 @@ impl Prepared {
             state,
             now,
             newest: vec![RestorableSnapshot {
+                trusted_keys: Vec::new(),
                 id: "s-1".to_owned(),
                 at: now.minus_ms(7_200_000),
                 index: Some(90),

@@ -47,6 +47,21 @@ impl RecoveryFacts<'_> {
         quoted(self.snapshot.map_or("", |snapshot| &snapshot.id))
     }
 
+    /// The machine on which the steps run may not have the keys of the installation.
+    fn key_options(&self) -> String {
+        match self
+            .snapshot
+            .map(|snapshot| snapshot.trusted_keys.as_slice())
+        {
+            None => String::new(),
+            Some([]) => " --no-key".to_owned(),
+            Some(keys) => {
+                let options = keys.iter().map(|key| format!(" --key {}", quoted(key)));
+                options.collect()
+            }
+        }
+    }
+
     fn config_option(&self) -> String {
         let file = self.registration.config_file.as_deref();
         file.map(|file| format!(" --config {}", quoted(file)))
@@ -242,9 +257,10 @@ fn with_snapshot(
         )
     } else {
         let fetch = format!(
-            r#"quorate snapshot fetch {id} --cluster {}{}{identity} --out "$snapshot""#,
+            r#"quorate snapshot fetch {id} --cluster {}{}{}{identity} --out "$snapshot""#,
             quoted(facts.view.name.as_str()),
-            facts.config_option()
+            facts.config_option(),
+            facts.key_options()
         );
         let config_file = facts
             .registration

@@ -46,21 +46,28 @@ fn archive(text: &str, members: &[Member]) -> Vec<u8> {
 }
 
 /// The error, or an empty text. Nothing may appear next to the folder.
-fn refusal(bytes: &[u8], keys: &[VerifierKey]) -> String {
+fn refusal(bytes: &[u8], keys: Option<&[VerifierKey]>) -> String {
     let outside = tempfile::tempdir().unwrap();
     let folder = outside.path().join("work");
     fs::create_dir(&folder).unwrap();
-    let error = unpack(bytes, &folder, keys).err();
+    let unpacked = unpack(bytes, &folder, keys);
     assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 1);
-    error.map(|error| error.to_string()).unwrap_or_default()
+    match unpacked {
+        Ok(Some(_)) => String::new(),
+        Ok(None) => format!("unknown key, {} files", folder.read_dir().unwrap().count()),
+        Err(error) => error.to_string(),
+    }
 }
 
 #[test]
 fn backup_needs_signature_of_a_given_key() {
     let bytes = archive(&text_of(&NAMES), &regular());
-    assert_eq!(refusal(&bytes, &[]), "");
-    assert_eq!(refusal(&bytes, &[key(1).public().clone()]), "");
-    assert!(refusal(&bytes, &[key(2).public().clone()]).contains("none of the given keys"));
+    assert_eq!(refusal(&bytes, None), "");
+    let keys = [key(1).public().clone(), key(2).public().clone()];
+    assert_eq!(refusal(&bytes, Some(&keys[..1])), "");
+    for others in [&keys[1..], &keys[..0]] {
+        assert_eq!(refusal(&bytes, Some(others)), "unknown key, 0 files");
+    }
 }
 
 #[test]
@@ -68,18 +75,18 @@ fn backup_with_hostile_members_is_refused() {
     let hostile: [(Member, &str); 5] = [
         (("../audit.key", EntryType::Regular, CONTENT), "differ"),
         (("/audit.key", EntryType::Regular, CONTENT), "differ"),
-        ((KEY_FILE, EntryType::Symlink, CONTENT), "differ"),
+        ((KEY_FILE, EntryType::Symlink, CONTENT), "another kind"),
         ((KEY_FILE, EntryType::Regular, b"more content"), "differ"),
         ((KEY_FILE, EntryType::Regular, b"changed"), "was changed"),
     ];
     for (member, expected) in hostile {
         let mut members = regular();
         members[0] = member;
-        let found = refusal(&archive(&text_of(&NAMES), &members), &[]);
+        let found = refusal(&archive(&text_of(&NAMES), &members), None);
         assert!(found.contains(expected), "{member:?}: {found}");
     }
     let members = [regular(), regular()].concat();
-    assert!(refusal(&archive(&text_of(&NAMES), &members), &[]).contains("does not list"));
+    assert!(refusal(&archive(&text_of(&NAMES), &members), None).contains("does not list"));
 }
 
 #[test]
@@ -90,7 +97,7 @@ fn backup_with_unusable_manifest_is_refused() {
         (text_of(&NAMES).replace(" v1\n", " v2\n"), "newer version"),
         ("quorate snapshot manifest v1\n".to_owned(), "no manifest"),
     ] {
-        let found = refusal(&archive(&text, &regular()), &[]);
+        let found = refusal(&archive(&text, &regular()), None);
         assert!(found.contains(expected), "{text}: {found}");
     }
 }
@@ -99,6 +106,6 @@ fn backup_with_unusable_manifest_is_refused() {
 fn truncated_backup_is_refused() {
     let bytes = archive(&text_of(&NAMES), &regular());
     for length in [0, 5, bytes.len() / 4, bytes.len() / 2] {
-        assert!(refusal(&bytes[..length], &[]).contains("not a usable backup"));
+        assert!(refusal(&bytes[..length], None).contains("not a usable backup"));
     }
 }

@@ -127,7 +127,9 @@ impl TokenLogin {
 }
 
 async fn read(key: &str, path: &Path) -> Result<Secret, String> {
-    let text = tokio::fs::read_to_string(path).await;
+    let file = path.to_owned();
+    let text = tokio::task::spawn_blocking(move || quorate_limits::read_text(file)).await;
+    let text = text.unwrap_or_else(|error| Err(error.into()));
     let text = text.map_err(|why| format!("cannot read {key} {}: {why}", path.display()))?;
     match text.trim() {
         "" => Err(format!("{key} {} is empty", path.display())),

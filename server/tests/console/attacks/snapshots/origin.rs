@@ -148,7 +148,7 @@ async fn forged_snapshots_are_refused_skipped_and_listed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn fetch_without_keys_warns_and_refuses_plain_replacement() {
+async fn fetch_without_keys_needs_consent_and_refuses_plain_replacement() {
     let machine = Machine::new();
     let identity = machine.path("identity");
     let encrypt_to = format!("encrypt_to = [{:?}]", new_identity(&identity));
@@ -157,7 +157,12 @@ async fn fetch_without_keys_warns_and_refuses_plain_replacement() {
     let id = server.take().await;
     server.stop().await;
     let configuration = recovery_configuration(&machine);
-    let decrypting = [id.as_str(), "--identity", identity.to_str().unwrap()];
+    let decrypting = [
+        id.as_str(),
+        "--no-key",
+        "--identity",
+        identity.to_str().unwrap(),
+    ];
     let (file, printed) = fetch(&configuration, &decrypting);
     assert!(
         file.is_some_and(|content| content.starts_with(PLAIN_TEXT)),
@@ -168,8 +173,9 @@ async fn fetch_without_keys_warns_and_refuses_plain_replacement() {
     let (file, printed) = fetch(&configuration, &decrypting);
     assert_eq!(file, None);
     assert!(printed.contains("is not encrypted"), "{printed}");
+    assert_eq!(fetch(&configuration, &[&id]).0, None);
     // Without any key, only the warning is left.
-    let (file, printed) = fetch(&configuration, &[&id]);
+    let (file, printed) = fetch(&configuration, &[&id, "--no-key"]);
     assert_eq!(file.as_deref(), Some(FORGED));
     assert!(printed.contains(UNCHECKED), "{printed}");
     assert!(!printed.contains("signature valid"), "{printed}");

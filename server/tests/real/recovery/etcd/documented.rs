@@ -66,6 +66,8 @@ async fn documented_commands_need_no_server() {
     );
 
     admin.store_snapshot().await;
+    let save_keys = "quorate audit key list --config quorate.toml > keys.txt";
+    run(&mut admin, save_keys).await;
     let survivor = admin.lose_majority().await;
     admin.site.program.kill();
     // Only the snapshot's manifest has the address of the survivor.

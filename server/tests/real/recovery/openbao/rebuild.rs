@@ -86,12 +86,15 @@ async fn cluster_is_rebuilt_without_the_server_and_its_data() {
     admin.write_past_snapshot().await;
     admin.site.program.kill();
     admin.destroy_machines();
-    let [data, config, file] =
-        ["data", "quorate.toml", "plan.json"].map(|name| admin.site.program.path(name));
+    let [data, config, file, keys] =
+        ["data", "quorate.toml", "plan.json", "keys.txt"].map(|name| admin.site.program.path(name));
+    let save_keys = format!("quorate audit key list --config {config} > {keys}");
+    admin.site.hooks.run(&save_keys).await;
     fs::remove_dir_all(&data).unwrap();
 
-    let print =
-        format!("quorate recover real --config {config} --from-snapshot latest --json > {file}");
+    let print = format!(
+        "quorate recover real --config {config} --key {keys} --from-snapshot latest --json > {file}"
+    );
     admin.site.hooks.run(&print).await;
     let printout = fs::read_to_string(file).unwrap();
     admin.follow_printout(&printout).await;
