@@ -4,6 +4,7 @@
 mod attacks;
 mod fresh_sign_in;
 mod provider;
+mod renewal;
 mod settings;
 mod sign_out;
 
@@ -293,8 +294,9 @@ async fn signed_in_user_is_redirected_to_next_page() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn session_and_stream_end_with_id_token() {
+async fn session_and_stream_end_with_id_token_without_refresh_token() {
     let setup = OidcSetup::start().await;
+    setup.provider.lies().omits_refresh_token = true;
     setup.provider.lies().claims = Some(Box::new(|claims| claims["exp"] = (now() + 5).into()));
     let session = setup.session().await;
     let open = setup
@@ -311,7 +313,7 @@ async fn session_and_stream_end_with_id_token() {
     assert!(!setup.is_signed_in(&session).await);
 }
 
-/// No provider token or code is in the database or in a URL of Quorate.
+/// No provider token or code is readable in the data directory or in a URL of Quorate.
 #[tokio::test(flavor = "multi_thread")]
 async fn stores_no_provider_token_code_or_secret() {
     let setup = OidcSetup::start().await;

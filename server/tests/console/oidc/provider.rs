@@ -2,7 +2,10 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, MutexGuard},
+    sync::{
+        Arc, Mutex, MutexGuard,
+        atomic::{AtomicU64, Ordering},
+    },
     time::{SystemTime, UNIX_EPOCH},
 };
 
@@ -48,6 +51,13 @@ pub struct Lies {
     /// The `iss` of the response; `Some(None)` omits it.
     pub answer_issuer: Option<Option<String>>,
     pub userinfo: Option<Value>,
+    pub omits_refresh_token: bool,
+    /// Whether a renewal has no ID token.
+    pub omits_renewed_id_token: bool,
+    /// The status and the error code with which every renewal fails.
+    pub renewal_error: Option<(u16, &'static str)>,
+    /// Like Keycloak for a user without that role.
+    pub refuses_offline_access: bool,
 }
 
 struct Shared {
@@ -58,6 +68,11 @@ struct Shared {
     lies: Mutex<Lies>,
     /// Requests to the token endpoint.
     redeemed: Mutex<Vec<Fields>>,
+    /// Unused refresh tokens with their authorization requests. Each works once.
+    refresh_tokens: Mutex<HashMap<String, Fields>>,
+    /// The number of refresh tokens so far.
+    issued: AtomicU64,
+    sid: Mutex<String>,
 }
 
 #[derive(Clone)]
@@ -73,6 +88,9 @@ impl Provider {
             codes: Mutex::default(),
             lies: Mutex::default(),
             redeemed: Mutex::default(),
+            refresh_tokens: Mutex::default(),
+            issued: AtomicU64::new(0),
+            sid: Mutex::new("s-1".to_owned()),
         }));
         let router = Router::new()
             .route("/.well-known/openid-configuration", get(discovery))
@@ -101,6 +119,59 @@ impl Provider {
         self.0.redeemed.lock().unwrap().clone()
     }
 
+    /// How many renewals were requested.
+    pub fn renewals(&self) -> usize {
+        let requests = self.redeemed().into_iter();
+        requests
+            .filter(|request| request["grant_type"] == "refresh_token")
+            .count()
+    }
+
+    /// Ends the provider's session with this name.
+    pub fn revoke(&self, sid: &str) {
+        let mut tokens = self.0.refresh_tokens.lock().unwrap();
+        tokens.retain(|_, request| request.get("sid").map(String::as_str) != Some(sid));
+    }
+
+    /// The next sign-ins start this session at the provider.
+    pub fn set_sid(&self, sid: &str) {
+        sid.clone_into(&mut self.0.sid.lock().unwrap());
+    }
+
+    /// The response of the token endpoint for an authorization request.
+    fn tokens(&self, request: &Fields) -> Value {
+        let mut response = json!({
+            "token_type": "Bearer", "expires_in": 60, "access_token": "the-access-token",
+            "id_token": self.id_token(request),
+        });
+        if !self.lies().omits_refresh_token {
+            let number = self.0.issued.fetch_add(1, Ordering::Relaxed);
+            let token = format!("the-refresh-token-{number}");
+            response["refresh_token"] = token.clone().into();
+            let mut tokens = self.0.refresh_tokens.lock().unwrap();
+            tokens.insert(token, request.clone());
+        }
+        response
+    }
+
+    fn renew(&self, token: &str) -> Response {
+        let failure = self.lies().renewal_error;
+        if let Some((status, error)) = failure {
+            return error_response(status, error);
+        }
+        let request = self.0.refresh_tokens.lock().unwrap().remove(token);
+        let Some(mut request) = request else {
+            return error_response(400, "invalid_grant");
+        };
+        request.remove("nonce");
+        let mut response = self.tokens(&request);
+        if self.lies().omits_renewed_id_token {
+            response.as_object_mut().unwrap().remove("id_token");
+            response["expires_in"] = 2.into();
+        }
+        Json(response).into_response()
+    }
+
     /// A code that was issued for another user's sign-in.
     pub fn foreign_code(&self, nonce: &str, redirect: &str) -> String {
         let fields = [
@@ -112,7 +183,8 @@ impl Provider {
         self.code(Fields::from(fields))
     }
 
-    fn code(&self, request: Fields) -> String {
+    fn code(&self, mut request: Fields) -> String {
+        request.insert("sid".to_owned(), self.0.sid.lock().unwrap().clone());
         let mut codes = self.0.codes.lock().unwrap();
         let code = format!("code-{}-of-it", codes.len());
         codes.insert(code.clone(), request);
@@ -135,10 +207,13 @@ impl Provider {
 
     fn id_token(&self, request: &Fields) -> String {
         let mut claims = json!({
-            "iss": self.issuer(), "aud": CLIENT, "sub": "4711", "sid": "s-1",
+            "iss": self.issuer(), "aud": CLIENT, "sub": "4711", "sid": request["sid"],
             "email": "anna@example.com", "groups": ["ops"],
-            "iat": now(), "exp": now() + 600, "nonce": request["nonce"],
+            "iat": now(), "exp": now() + 600,
         });
+        if let Some(nonce) = request.get("nonce") {
+            claims["nonce"] = nonce.clone().into();
+        }
         let mut lies = self.lies();
         if let Some(change) = &mut lies.claims {
             change(&mut claims);
@@ -194,22 +269,27 @@ async fn authorize(State(provider): State<Provider>, Query(request): Query<Field
     (StatusCode::SEE_OTHER, location).into_response()
 }
 
+fn error_response(status: u16, error: &str) -> Response {
+    let body = json!({ "error": error, "error_description": "a detail that nobody repeats" });
+    (StatusCode::from_u16(status).unwrap(), Json(body)).into_response()
+}
+
 async fn token(
     State(provider): State<Provider>,
     headers: HeaderMap,
     Form(request): Form<Fields>,
 ) -> Response {
     provider.0.redeemed.lock().unwrap().push(request.clone());
-    let refused = |error: &str| {
-        let body = json!({ "error": error, "error_description": "a detail that nobody repeats" });
-        (StatusCode::BAD_REQUEST, Json(body)).into_response()
-    };
+    let refused = |error: &str| error_response(400, error);
     let encoded: String = url::form_urlencoded::byte_serialize(SECRET.as_bytes()).collect();
     let basic = format!("Basic {}", STANDARD.encode(format!("{CLIENT}:{encoded}")));
     let header = headers.get("authorization");
     let is_authorized = header.is_some_and(|header| header.as_bytes() == basic.as_bytes());
     if !is_authorized && request.get("client_secret").map(String::as_str) != Some(SECRET) {
         return refused("invalid_client");
+    }
+    if request["grant_type"] == "refresh_token" {
+        return provider.renew(&request["refresh_token"]);
     }
     // A code is valid for one request, successful or not.
     let code = provider.0.codes.lock().unwrap().remove(&request["code"]);
@@ -220,11 +300,10 @@ async fn token(
     if code["code_challenge"] != challenge || code["redirect_uri"] != request["redirect_uri"] {
         return refused("invalid_grant");
     }
-    Json(json!({
-        "token_type": "Bearer", "expires_in": 60, "access_token": "the-access-token",
-        "refresh_token": "the-refresh-token", "id_token": provider.id_token(&code),
-    }))
-    .into_response()
+    if provider.lies().refuses_offline_access && code["scope"].contains("offline_access") {
+        return refused("not_allowed");
+    }
+    Json(provider.tokens(&code)).into_response()
 }
 
 async fn userinfo(State(provider): State<Provider>, headers: HeaderMap) -> Response {

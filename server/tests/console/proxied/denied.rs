@@ -20,7 +20,7 @@ const MORE: &str = r#"
 "#;
 
 /// A server with its data in this folder, on which a promotion needs two approvals.
-async fn start(folder: &std::path::Path, denied: &str) -> Running {
+pub(super) async fn start(folder: &std::path::Path, denied: &str) -> Running {
     let (_secret, text) = headers_mode(&format!("{TRUST_LOCALHOST}\n{denied}\n{MORE}"));
     let identity = identity(&text);
     Running::with(move |settings| {
@@ -39,17 +39,17 @@ async fn start(folder: &std::path::Path, denied: &str) -> Running {
 
 /// A user as the proxy names them.
 #[derive(Clone, Copy)]
-struct Person {
+pub(super) struct Person {
     name: &'static str,
     groups: &'static str,
 }
 
-const fn person(name: &'static str, groups: &'static str) -> Person {
+pub(super) const fn person(name: &'static str, groups: &'static str) -> Person {
     Person { name, groups }
 }
 
 /// Calls a server function of the page as this user.
-async fn call(console: &Running, person: Person, name: &str, body: Value) -> Value {
+pub(super) async fn call(console: &Running, person: Person, name: &str, body: Value) -> Value {
     let call = console.post(&format!("/api/ui/{name}")).json(&body);
     let answer = call
         .by_proxy(person.name, person.groups)
@@ -60,14 +60,14 @@ async fn call(console: &Running, person: Person, name: &str, body: Value) -> Val
     body_of(answer).await
 }
 
-async fn token_of(console: &Running, person: Person) -> String {
+pub(super) async fn token_of(console: &Running, person: Person) -> String {
     let grants = json!([{ "role": "admin", "clusters": ["*"] }]);
     let body = json!({ "name": person.name, "grants": grants, "days": 30 });
     let made = call(console, person, "token-create", body).await;
     made.as_str().unwrap().to_owned()
 }
 
-async fn sees_cluster(console: &Running, token: &str) -> u16 {
+pub(super) async fn sees_cluster(console: &Running, token: &str) -> u16 {
     let view = console.get("/api/v1/clusters/sim").bearer_auth(token);
     view.send().await.unwrap().status().as_u16()
 }

@@ -4,6 +4,7 @@
 mod denied;
 mod forwarded;
 mod known_bypasses;
+mod leavers;
 mod passkey;
 mod trust;
 

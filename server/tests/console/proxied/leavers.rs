@@ -1,0 +1,117 @@
+//! A proxy does not report that a person has left: their groups expire, or an administrator disables them.
+
+use std::path::Path;
+
+use quorate_test_base::stored::Part;
+use quorate_test_console::console::{Running, json as body_of};
+use serde_json::json;
+
+use super::{
+    Said as _,
+    denied::{call, person, sees_cluster, start, token_of},
+    recorded,
+};
+
+async fn visit(console: &Running, user: &str, name: &str) -> u16 {
+    let page = console.get("/clusters/sim").by_proxy(user, "admins");
+    let page = page.header("remote-name", name).send().await.unwrap();
+    page.status().as_u16()
+}
+
+/// Runs `quorate user …`. Returns its exit code and all output.
+async fn user_command(folder: &Path, arguments: &[&str]) -> (i32, String) {
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+    command.arg("user").args(arguments);
+    command.arg("--data").arg(folder.join("data"));
+    let output = command.output().await.unwrap();
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.code().unwrap(), text)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn groups_expire_without_a_visit() {
+    let folder = tempfile::tempdir().unwrap();
+    let console = start(folder.path(), "").await;
+    let token = token_of(&console, person("anna", "admins")).await;
+    let four_days_earlier = "UPDATE external_users SET seen_at = seen_at - 345600000";
+    for status in [200, 401] {
+        let data = folder.path().join("data");
+        Part::Store.execute(&data, four_days_earlier).await;
+        assert_eq!(sees_cluster(&console, &token).await, status);
+    }
+    let refused = console.get("/api/v1/clusters").bearer_auth(&token);
+    let problem = body_of(refused.send().await.unwrap()).await.to_string();
+    for advice in ["open Quorate in a browser", "quorate token create"] {
+        assert!(problem.contains(advice), "{problem}");
+    }
+    assert_eq!(visit(&console, "anna", "Anna").await, 200);
+    assert_eq!(sees_cluster(&console, &token).await, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn command_disables_external_person_by_name_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let console = start(folder.path(), "").await;
+    assert_eq!(visit(&console, "u-17", "anna@example.com").await, 200);
+    let token = token_of(&console, person("u-17", "admins")).await;
+    let (code, text) = user_command(folder.path(), &["disable", "Anna@example.com"]).await;
+    assert_eq!(code, 0, "{text}");
+    assert_eq!(sees_cluster(&console, &token).await, 401);
+    assert_eq!(visit(&console, "u-17", "another name").await, 404);
+    let entries = recorded(&console, "account_disabled").await;
+    assert!(entries[0].text.contains("anna@example.com"), "{entries:?}");
+    let (_, list) = user_command(folder.path(), &["list"]).await;
+    assert!(list.contains("u-17") && list.contains("disabled"), "{list}");
+
+    assert_eq!(user_command(folder.path(), &["enable", "u-17"]).await.0, 0);
+    assert_eq!(sees_cluster(&console, &token).await, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn name_of_two_people_disables_neither_and_lists_both() {
+    let folder = tempfile::tempdir().unwrap();
+    let console = start(folder.path(), "").await;
+    for user in ["u-17", "u-18"] {
+        assert_eq!(visit(&console, user, "Anna").await, 200);
+    }
+    let (code, text) = user_command(folder.path(), &["disable", "anna"]).await;
+    let id = "u-18 (trusted-header)";
+    assert!(code != 0 && text.contains(id), "{text}");
+    assert_eq!(user_command(folder.path(), &["disable", id]).await.0, 0);
+    assert_eq!(visit(&console, "u-17", "Anna").await, 200);
+    assert_eq!(visit(&console, "u-18", "Anna").await, 404);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn administrator_disables_external_person_on_the_access_page() {
+    let folder = tempfile::tempdir().unwrap();
+    let console = start(folder.path(), "").await;
+    let token = token_of(&console, person("anna", "admins")).await;
+    let root = person("root", "");
+    let access = call(&console, root, "access", json!({})).await;
+    let listed = &access["administration"]["external_users"][0];
+    assert_eq!(listed["name"], "anna");
+    for (disabled, status) in [(true, 401), (false, 200)] {
+        let body = json!({ "name": listed["id"], "disabled": disabled });
+        call(&console, root, "account-disable", body).await;
+        assert_eq!(sees_cluster(&console, &token).await, status);
+    }
+    let entries = recorded(&console, "account_disabled").await;
+    assert_eq!(entries[0].actor.subject, "root");
+}
+
+/// Version 0.1.0 stored no names.
+#[tokio::test(flavor = "multi_thread")]
+async fn person_without_stored_names_is_denied_by_the_name_in_the_audit_log() {
+    let folder = tempfile::tempdir().unwrap();
+    let console = start(folder.path(), "").await;
+    assert_eq!(visit(&console, "u-17", "anna@example.com").await, 200);
+    let token = token_of(&console, person("u-17", "admins")).await;
+    let forget = "UPDATE external_users SET known_as = ''";
+    Part::Store
+        .execute(&folder.path().join("data"), forget)
+        .await;
+    console.stop().await;
+    let console = start(folder.path(), "denied_users = [\"anna@example.com\"]").await;
+    assert_eq!(sees_cluster(&console, &token).await, 401);
+}
