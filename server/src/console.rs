@@ -200,6 +200,10 @@ impl Application {
             .set_receivers(receivers.collect())
             .await;
         let identity = settings.identity;
+        if let Identity::Oidc(oidc) = &identity {
+            let provider = Arc::clone(oidc);
+            control.access.start_renewals(provider);
+        }
         let proxy_settings = ProxySettings {
             proxies: settings.trusted_proxies,
             streams_renewed: settings.streams_renewed,

@@ -1,8 +1,8 @@
 //! Identities from a sign-on proxy in front of Quorate or from an OpenID provider.
 //!
 //! Exactly one mode is active. A proxy's assertion is evaluated for every request, and a session
-//! adds nothing to it. A provider's claims are evaluated once, at sign-in. This module does not
-//! depend on sessions, pages or clusters.
+//! adds nothing to it. A provider's claims are evaluated at sign-in and at each renewal. This
+//! module does not depend on sessions, pages or clusters.
 
 mod assertion;
 #[doc(hidden)]
@@ -17,6 +17,8 @@ mod trusted_header;
 mod trusted_proxies;
 mod users;
 
+use std::sync::Arc;
+
 pub use assertion::{AssertionVerifier, ExpectedClaims};
 use axum::http::{HeaderMap, StatusCode};
 pub use headers::claims_identity;
@@ -26,7 +28,7 @@ pub use oidc::{
     SignInRedirect, cookie_suffix,
 };
 pub use presets::{Preset, PresetFacts};
-use quorate_control::RoleMapping;
+use quorate_control::{ReportedUser, RoleMapping};
 use quorate_model::{Actor, Assurance, AuthMethod, is_control_or_bidi};
 pub use trusted_header::{HeaderNames, TrustedHeaders};
 pub use trusted_proxies::TrustedProxies;
@@ -45,6 +47,8 @@ pub struct AssertedUser {
     pub issuer: String,
     pub subject: String,
     pub name: String,
+    /// All email addresses and names, starting with `name` unless that is the subject.
+    pub names: Vec<String>,
     pub groups: Vec<String>,
     pub means: AuthMethod,
     /// How the proxy was authenticated.
@@ -60,6 +64,15 @@ impl AssertedUser {
             subject: self.subject.clone(),
             name: self.name.clone(),
             means: self.means,
+        }
+    }
+
+    #[must_use]
+    pub fn into_reported(self) -> ReportedUser {
+        ReportedUser {
+            actor: self.actor(),
+            names: self.names,
+            groups: self.groups,
         }
     }
 }
@@ -125,7 +138,7 @@ pub enum Identity {
     Local,
     Proxied(Box<SignOnProxy>),
     /// Quorate itself signs users in at an OpenID provider.
-    Oidc(Box<Oidc>),
+    Oidc(Arc<Oidc>),
     /// Only one-time links that were created on this machine: the mode of the break-glass socket,
     /// whatever the mode elsewhere.
     BreakGlass,
@@ -156,9 +169,9 @@ impl Identity {
     }
 
     #[must_use]
-    pub const fn oidc(&self) -> Option<&Oidc> {
+    pub fn oidc(&self) -> Option<&Oidc> {
         match self {
-            Self::Oidc(oidc) => Some(oidc),
+            Self::Oidc(oidc) => Some(oidc.as_ref()),
             Self::Local | Self::Proxied(_) | Self::BreakGlass => None,
         }
     }

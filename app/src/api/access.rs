@@ -28,6 +28,7 @@ pub struct AccessPageData {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Administration {
     pub accounts: Vec<AccountRow>,
+    pub external_users: Vec<ExternalUserRow>,
     pub tokens: Vec<TokenRow>,
     /// Cluster names to choose from.
     pub clusters: Vec<String>,
@@ -43,6 +44,19 @@ pub struct AccountRow {
     pub is_invited: bool,
     pub created_at: Timestamp,
     pub last_sign_in: Option<Timestamp>,
+}
+
+/// A person who has used single sign-on.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ExternalUserRow {
+    /// Subject and issuer: two people may have the same name.
+    pub id: String,
+    pub name: String,
+    pub grants: Vec<Grant>,
+    pub is_disabled: bool,
+    pub needs_sign_in: bool,
+    pub is_caller: bool,
+    pub seen_at: Timestamp,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,6 +149,7 @@ async fn administration(
 ) -> Result<Administration, ControlError> {
     Ok(Administration {
         accounts: rows::of(control.accounts.list(operator).await?),
+        external_users: rows::of(control.accounts.external_users(operator).await?),
         tokens: rows::of(control.accounts.tokens(operator).await?),
         clusters: super::cluster_names(control, operator),
     })
@@ -144,7 +159,7 @@ async fn administration(
 mod rows {
     //! Only what the page shows is sent; the IDs of accounts are not.
 
-    use super::{AccountRow, SessionRow, TokenRow};
+    use super::{AccountRow, ExternalUserRow, SessionRow, TokenRow};
 
     pub fn of<T: Into<R>, R>(records: Vec<T>) -> Vec<R> {
         records.into_iter().map(Into::into).collect()
@@ -160,6 +175,20 @@ mod rows {
                 has_password: account.has_password,
                 created_at: account.created_at,
                 last_sign_in: account.last_sign_in,
+            }
+        }
+    }
+
+    impl From<quorate_control::ExternalUser> for ExternalUserRow {
+        fn from(user: quorate_control::ExternalUser) -> Self {
+            Self {
+                id: user.id,
+                name: user.name,
+                grants: user.grants,
+                is_disabled: user.is_disabled,
+                needs_sign_in: user.needs_sign_in,
+                is_caller: user.is_caller,
+                seen_at: user.seen_at,
             }
         }
     }
@@ -231,7 +260,7 @@ pub async fn account_grants(name: String, grants: Vec<Grant>) -> Result<(), Requ
         .await?)
 }
 
-/// Disables an account, which ends its sessions, or enables it again.
+/// Disables an account or an external user, which ends their sessions, or enables them again.
 ///
 /// # Errors
 /// If the caller lacks permission.

@@ -4,6 +4,7 @@ mod accounts;
 mod action_runner;
 #[cfg(feature = "ssr")]
 pub mod erasure;
+mod external_users;
 mod grants;
 #[cfg(feature = "ssr")]
 pub mod passkeys;
@@ -17,7 +18,10 @@ use leptos::prelude::*;
 use leptos_router::hooks::use_query_map;
 use quorate_model::Grant;
 
-use self::{accounts::accounts, action_runner::ActionRunner, sessions::sessions, tokens::tokens};
+use self::{
+    accounts::accounts, action_runner::ActionRunner, external_users::external_users,
+    sessions::sessions, tokens::tokens,
+};
 use crate::{
     api::{self, access::AccessPageData},
     base::{path, with_query},
@@ -103,6 +107,7 @@ fn content(section: Section, access: &AccessPageData, runner: ActionRunner) -> A
         Section::You => return you(access),
         Section::People => administration.map_or_else(needs_admin, |administration| {
             view! {
+                {external_users(&administration.external_users, runner)}
                 {accounts(administration, &access.me.name, runner)}
                 <p class="hint">{people_hint()}</p>
                 <p class="hint">{words::ERASE_WHEN} " " <a href=path("/access/erase") rel="external">{words::ERASE}</a></p>

@@ -186,6 +186,8 @@ pub const PASSKEYS_SENTENCE: &str = "Confirm protected actions by fingerprint, f
 pub const MANAGE_PASSKEYS: &str = "Manage passkeys";
 
 pub const ACCOUNTS_TABLE: &str = "Accounts; times are in UTC";
+pub const EXTERNAL_USERS_TABLE: &str = "People who use single sign-on; times are in UTC";
+pub const NEEDS_SIGN_IN: &str = "Must sign in again";
 pub const ACCOUNT: &str = "Account";
 pub const ROLES: &str = "Roles";
 pub const CREATED: &str = "Created (UTC)";
@@ -230,7 +232,7 @@ pub const CLUSTERS_FIRST: &str = "Enter at least one cluster, or * for all clust
 pub const PEOPLE_BY_ACCOUNT: &str = "Give each person an account, so that the audit log shows who did what. \
     A new account comes with a one-time sign-in link. If somebody leaves, disable the account.";
 pub const PEOPLE_BY_SIGN_ON: &str = "People who use single sign-on need no account here. \
-    The configuration maps their groups to roles.";
+    The configuration maps their groups to roles. To end a person's access at once, disable them.";
 pub const ERASE_WHEN: &str = "For a request under privacy law:";
 pub const ERASE: &str = "Erase a person from the audit log";
 

@@ -7,7 +7,10 @@ use quorate_model::{
 };
 
 use super::{Log, sealing};
-use crate::{LogError, tables::entries};
+use crate::{
+    LogError,
+    tables::{entries, people},
+};
 
 /// Interval after which continued reading by the same reader is recorded again.
 const READ_RECORD_INTERVAL_MS: u64 = 15 * 60 * 1_000;
@@ -24,6 +27,14 @@ pub async fn entries(
 ) -> Result<Vec<Entry>, LogError> {
     let rows = entries::list(&log.read, filter, after, limit).await?;
     Ok(sealing::decrypt(&log.read, &rows).await?)
+}
+
+/// The names under which a person has acted, the newest first. Empty after an erasure.
+///
+/// # Errors
+/// `Read`.
+pub async fn names_of(log: &Log, issuer: &str, subject: &str) -> Result<Vec<String>, LogError> {
+    Ok(people::names(&log.read, issuer, subject).await?)
 }
 
 /// Rows with `seq < before`, newest first. A row is an intent with its outcome.

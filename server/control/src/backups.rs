@@ -28,7 +28,7 @@ use serde_json::json;
 
 use crate::{
     Access, ControlError, Core, Current, Database, Monitor, Operator, Result,
-    base::database::STORE_FILE,
+    base::{database::STORE_FILE, secrets_key::SECRETS_KEY_FILE},
 };
 
 pub(crate) mod archive;
@@ -148,6 +148,10 @@ impl Backups {
         };
         // A good backup must not be displaced by one of a damaged or replaced store.
         self.core.files.check(&self.database).await?;
+        // Only here: whoever has this key and the store has the credentials in it.
+        if recipients.is_some() {
+            copy_if_present(&self.core.data_dir, work.path(), SECRETS_KEY_FILE)?;
+        }
         let (mut file, mut digest) = create_archive(&self.core.data_dir, work, name.at).await?;
         if let Some(recipients) = recipients {
             let encrypted = file.with_extension("age");
@@ -241,13 +245,17 @@ async fn copy_files(directory: &Path, folder: &Path) -> Result<()> {
     }
     // After the log, so that the key of its newest checkpoint is among them.
     for name in SMALL_FILES {
-        let file = directory.join(name);
-        match File::open(&file).and_then(|content| replace_file(&folder.join(name), content)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            copied => copied.map_err(ControlError::file(&file))?,
-        }
+        copy_if_present(directory, folder, name)?;
     }
     Ok(())
+}
+
+fn copy_if_present(directory: &Path, folder: &Path, name: &str) -> Result<()> {
+    let file = directory.join(name);
+    match File::open(&file).and_then(|content| replace_file(&folder.join(name), content)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        copied => copied.map_err(ControlError::file(&file)),
+    }
 }
 
 /// Blocks no writer. The copy has no free pages, and so nothing that was erased.

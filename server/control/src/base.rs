@@ -23,6 +23,7 @@ pub(crate) mod list;
 pub(crate) mod refusals;
 pub(crate) mod schema;
 pub(crate) mod secrets;
+pub(crate) mod secrets_key;
 pub(crate) mod wording;
 
 use anchor::AnchorTable;

@@ -228,9 +228,11 @@ mod tests {
         assert_eq!(seen, ["1", "5000"]);
 
         let users = ExternalUserTable(database.clone());
-        let groups = ["ops".to_owned()];
-        users.set_groups("old", &groups, now).await.unwrap();
-        assert_eq!(users.groups("old").await.unwrap().unwrap(), groups);
+        let mut user = users.by_key("old").await.unwrap().unwrap();
+        user.set_groups(&["ops".to_owned()]);
+        user.seen_at = now;
+        users.save(&user).await.unwrap();
+        assert_eq!(users.by_key("old").await.unwrap(), Some(user));
 
         let links = BreakGlassTable(database);
         let inserted = links.insert("h", "outage", "root", now.plus_ms(1_000));

@@ -19,12 +19,13 @@ use crate::{
         passwords::Passwords,
         store::{
             AccountTable, BreakGlassTable, ExternalUserTable, LinkTable, PasskeyTable,
-            SessionTable, TokenTable,
+            RefreshTokenTable, SessionTable, TokenTable,
         },
     },
     backups::upgrade,
     base::{
         anchor, anchor::AnchorTable, data_files::DataFiles, data_version::DataVersion, refusals,
+        secrets_key::SecretsKey,
     },
     changes::{cache::ChangeCache, running, store::ChangeTable},
     housekeeping,
@@ -91,6 +92,13 @@ impl Control {
             .accounts
             .compare_store_with_log(before.generation)
             .await?;
+        if let Err(error) = control.access.copy_names_from_log().await {
+            tracing::error!(%error, "cannot find the names of external users");
+        }
+        // Before its first use, so that it can be copied to a standby.
+        if let Err(error) = SecretsKey::of(&core.data_dir) {
+            tracing::error!(?error, "cannot use secrets.key");
+        }
         for monitor in control.monitor.clusters.values() {
             control.snapshots.update_status(&monitor).await?;
         }
@@ -187,6 +195,7 @@ impl Control {
             sessions: sessions.clone(),
             account_table: AccountTable(database.clone()),
             external_user_table: ExternalUserTable(database.clone()),
+            refresh_token_table: RefreshTokenTable(database.clone()),
             token_table: TokenTable(database.clone()),
         };
         let (accounts, sign_in, step_up) = identity_services(&access, &database);

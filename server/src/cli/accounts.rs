@@ -1,4 +1,4 @@
-//! `quorate user`: local accounts, on the console's own machine.
+//! `quorate user`: local accounts and external users, on the console's own machine.
 
 use clap::{Args, Subcommand};
 use quorate_app::words::access::grants;
@@ -23,15 +23,20 @@ enum UserCommand {
         #[command(flatten)]
         roles: Roles,
     },
-    /// List all accounts
+    /// List all accounts, and the people who have used single sign-on
     List {
         /// Print the accounts as JSON
         #[arg(long)]
         json: bool,
     },
-    /// Disable an account and end its sessions and links
+    /// Disable an account or an external user, and end their sessions and links
     Disable {
-        /// Name of the account
+        /// Name of the account; for an external user, their email address, user name or ID
+        name: String,
+    },
+    /// Enable an account or an external user again
+    Enable {
+        /// Name of the account; for an external user, their email address, user name or ID
         name: String,
     },
     /// Create a new one-time sign-in link for an account, and revoke the earlier one
@@ -73,12 +78,17 @@ impl UserCommand {
                 control.accounts.disable(operator, &name).await?;
                 output::print(format!("{name} is disabled"));
             }
+            UserCommand::Enable { name } => {
+                control.accounts.enable(operator, &name).await?;
+                output::print(format!("{name} is enabled"));
+            }
             UserCommand::List { json } => {
                 let accounts = control.accounts.list(operator).await?;
                 if json {
                     output::json(&accounts);
                 } else {
                     print_table(&accounts);
+                    print_external_users(&control.accounts.external_users(operator).await?);
                 }
             }
         }
@@ -95,6 +105,24 @@ fn print_link(link: &str, is_invitation: bool) {
     };
     output::print(format!("Sign-in link. It works once, within {life}:"));
     output::print(link);
+}
+
+fn print_external_users(users: &[quorate_control::ExternalUser]) {
+    if users.is_empty() {
+        return;
+    }
+    let row = |user: &quorate_control::ExternalUser| {
+        let state = match (user.is_disabled, user.needs_sign_in) {
+            (true, _) => "disabled",
+            (false, true) => "must sign in again",
+            (false, false) => "enabled",
+        };
+        let seen = user.seen_at.in_words();
+        vec![user.name.clone(), user.id.clone(), state.to_owned(), seen]
+    };
+    output::print("");
+    let heading = ["external user", "id", "state", "last seen"];
+    output::table_of(heading, users.iter().map(row));
 }
 
 pub(super) fn print_table(accounts: &[quorate_control::Account]) {

@@ -3,13 +3,14 @@
 
 use std::{
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 
 use axum::http::HeaderName;
 use quorate_clock::TimeSpan;
 use quorate_control::{
-    GroupOrUser, RoleMapping,
+    GroupOrUser, LONGEST_GROUPS_LIFE, RoleMapping,
     step_up::{LINK_WAIT_LONGEST, Method, StepUpRules},
 };
 use quorate_model::{AccessRole, DAY_MS, Grant, Secret, Verb};
@@ -79,6 +80,8 @@ const MODE_KEYS: [(&str, &[&str]); 3] = [
     ),
 ];
 const SECRET_SHORTEST: usize = 16;
+/// In milliseconds. Well above the precision with which visits are saved.
+const GROUPS_LIFE_SHORTEST: u64 = 60 * 60_000;
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -88,6 +91,7 @@ pub struct IdentitySection {
     session_absolute: Option<TimeSpan>,
     denied_groups: Vec<String>,
     denied_users: Vec<String>,
+    groups_expire_after: Option<TimeSpan>,
     break_glass: Option<BreakGlassSocket>,
     grants: Vec<GrantSection>,
     step_up: Option<StepUpSection>,
@@ -174,7 +178,7 @@ impl Mode {
                 rules: rules.clone(),
                 sign_out: sign_out.clone(),
             }))),
-            Self::Oidc { client, rules } => Ok(Identity::Oidc(Box::new(client.oidc(rules)?))),
+            Self::Oidc { client, rules } => Ok(Identity::Oidc(Arc::new(client.oidc(rules)?))),
         }
     }
 }
@@ -480,6 +484,12 @@ impl IdentitySection {
         RoleMapping {
             given,
             denied: groups.chain(users).collect(),
+            groups_expire_after: errors.duration(
+                "identity.groups_expire_after",
+                self.groups_expire_after,
+                GROUPS_LIFE_SHORTEST..=LONGEST_GROUPS_LIFE.as_secs() * 1_000,
+                RoleMapping::default().groups_expire_after,
+            ),
         }
     }
 

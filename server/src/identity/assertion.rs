@@ -218,10 +218,12 @@ impl ExpectedClaims {
         if !is_valid_name(subject) {
             return Err(IdentityError::Malformed);
         }
+        let names = names(&token.claims);
         Ok(AssertedUser {
             issuer: self.issuer.clone(),
             subject: subject.to_owned(),
-            name: name(&token.claims).unwrap_or(subject).to_owned(),
+            name: names.first().map_or(subject, String::as_str).to_owned(),
+            names,
             groups: self.groups(&token.claims)?.unwrap_or_default(),
             means: AuthMethod::JwtHeader,
             assurance: Some(Assurance::Signed),
@@ -284,12 +286,14 @@ impl ExpectedClaims {
     }
 }
 
-/// The display name in these claims.
-pub(super) fn name(claims: &Value) -> Option<&str> {
-    ["email", "preferred_username", "name"]
+/// The email addresses and names in these claims. The first one is displayed.
+pub(super) fn names(claims: &Value) -> Vec<String> {
+    ["email", "preferred_username", "name", "upn", "username"]
         .into_iter()
         .filter_map(|claim| claims.get(claim)?.as_str())
-        .find(|name| is_valid_name(name))
+        .filter(|name| is_valid_name(name))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// A time in whole seconds since 1970; fractions are cut off.

@@ -48,6 +48,10 @@ pub fn check_user(known: &AssertedUser) {
         "a subject with control characters"
     );
     assert!(is_valid_name(&known.name), "a name with control characters");
+    assert!(
+        known.names.iter().all(|name| is_valid_name(name)),
+        "another name with control characters"
+    );
     assert!(known.groups.len() <= MAX_GROUPS, "groups without end");
     assert!(
         known.groups.iter().all(|group| is_valid_name(group)),

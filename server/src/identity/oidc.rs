@@ -3,8 +3,8 @@
 //!
 //! The configuration sets the provider's issuer; everything else comes from its discovery document.
 //! A sign-in is bound to the browser that started it and valid for one response. Only the identity,
-//! the groups and their expiry are kept; tokens are dropped after they are read. This module does
-//! not depend on sessions, pages or clusters.
+//! the groups and the refresh token are kept; other tokens are dropped after they are read. This module
+//! does not depend on sessions, pages or clusters.
 //!
 //! It uses the existing verification of signed assertions. An OpenID client library would add a
 //! second implementation of signatures, and states, browsers and sign-outs would still have to be
@@ -14,20 +14,25 @@ mod attempts;
 mod id_token;
 mod logout;
 mod provider;
+mod renewal;
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    time::{Duration, Instant},
+};
 
 pub use attempts::{SignInAttempt, SignInRedirect, cookie_suffix};
-use quorate_control::{ProviderSignOut, RoleMapping};
+use quorate_control::{ProviderSignOut, RefreshToken, ReportedUser, RoleMapping};
 use quorate_model::{Actor, AuthMethod, Secret};
 use reqwest::Client;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use url::Url;
 
 use self::{
     attempts::Attempts,
     logout::{RecentSignOuts, UsedLogoutTokens},
-    provider::Discovery,
+    provider::{Discovery, Provider, Tokens},
 };
 use super::{ExpectedClaims, Preset, http};
 use crate::identity::IdentityError;
@@ -38,6 +43,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const ATTEMPT_LIFE: Duration = Duration::from_secs(10 * 60);
 /// Maximum length of a code, in bytes.
 const CODE_LONGEST: usize = 4 * 1024;
+/// The scope for a refresh token that outlasts the user's session at the provider. Many providers issue none
+/// without it.
+const OFFLINE_ACCESS: &str = "offline_access";
 
 /// Quorate's registration at the provider.
 #[derive(Clone, Debug)]
@@ -74,7 +82,7 @@ pub struct ProviderUser {
     pub groups: Vec<String>,
     /// The id of the session at the provider, if there is one.
     pub sid: Option<String>,
-    /// When the session here expires, in seconds since 1970.
+    /// When the ID token expires, in seconds since 1970. Without renewals, the session ends then.
     pub until: u64,
 }
 
@@ -94,11 +102,25 @@ impl ProviderUser {
 #[derive(Clone, Debug)]
 pub struct Completed {
     pub person: ProviderUser,
+    /// Email addresses and names in addition to the subject.
+    pub names: Vec<String>,
+    pub refresh_token: Option<RefreshToken>,
     /// When and how the provider authenticated the user, if it says so. In seconds since 1970.
     pub auth_time: Option<u64>,
     pub acr: Option<String>,
     /// How far clocks may differ, in seconds.
     pub leeway: u64,
+}
+
+impl Completed {
+    #[must_use]
+    pub fn reported(&self) -> ReportedUser {
+        ReportedUser {
+            actor: self.person.actor(),
+            names: self.names.clone(),
+            groups: self.person.groups.clone(),
+        }
+    }
 }
 
 /// The running mode.
@@ -111,6 +133,9 @@ pub struct Oidc {
     attempts: Attempts,
     used_logout_tokens: UsedLogoutTokens,
     recent_sign_outs: RecentSignOuts,
+    /// Whether the provider has ignored a configured `offline_access`. The standard lets it do so without
+    /// `prompt=consent`, but that locks users out of providers where only administrators may consent.
+    needs_consent: AtomicBool,
 }
 
 impl Oidc {
@@ -137,6 +162,7 @@ impl Oidc {
             attempts: Attempts::new(ATTEMPT_LIFE),
             used_logout_tokens: UsedLogoutTokens::default(),
             recent_sign_outs: RecentSignOuts::new(ATTEMPT_LIFE),
+            needs_consent: AtomicBool::new(false),
         })
     }
 
@@ -197,21 +223,56 @@ impl Oidc {
         self.start(redirect, attempt, started, "", acr_values).await
     }
 
+    /// Repeats a sign-in without `offline_access`, if that scope may be why it `failed`: a provider that offers
+    /// it may still refuse it for this client or user. `None` if another try is pointless.
+    pub async fn begin_again(
+        &self,
+        redirect: &str,
+        failed: &SignInAttempt,
+        error: &OidcError,
+        address: &str,
+        acr_values: &[String],
+    ) -> Option<SignInRedirect> {
+        let may_be_the_scope = match error {
+            OidcError::Denied(code) => code != "access_denied",
+            other => matches!(other, OidcError::Code(_)),
+        };
+        if !(failed.adds_offline_access && may_be_the_scope) {
+            return None;
+        }
+        let (mut attempt, started) = self.attempts.begin(&failed.next);
+        attempt.step_up.clone_from(&failed.step_up);
+        attempt.adds_offline_access = false;
+        let started = self.start(redirect, attempt, started, address, acr_values);
+        started.await.ok()
+    }
+
+    fn is_offline_access_configured(&self) -> bool {
+        let mut scopes = self.registration.scopes.iter();
+        scopes.any(|scope| scope == OFFLINE_ACCESS)
+    }
+
     async fn start(
         &self,
         redirect: &str,
-        attempt: SignInAttempt,
+        mut attempt: SignInAttempt,
         mut started: SignInRedirect,
         address: &str,
         acr_values: &[String],
     ) -> Result<SignInRedirect, OidcError> {
         let provider = self.discovery.provider().await?;
+        attempt.adds_offline_access &=
+            provider.offers_offline_access && !self.is_offline_access_configured();
+        let mut scopes = self.registration.scopes.clone();
+        if attempt.adds_offline_access {
+            scopes.push(OFFLINE_ACCESS.to_owned());
+        }
         let mut url = provider.authorization.clone();
         url.query_pairs_mut()
             .append_pair("response_type", "code")
             .append_pair("client_id", &self.registration.client_id)
             .append_pair("redirect_uri", redirect)
-            .append_pair("scope", &self.registration.scopes.join(" "))
+            .append_pair("scope", &scopes.join(" "))
             .append_pair("state", &started.state)
             .append_pair("nonce", &attempt.nonce)
             .append_pair("code_challenge", &attempt.challenge())
@@ -220,6 +281,8 @@ impl Oidc {
             url.query_pairs_mut()
                 .append_pair("prompt", "login")
                 .append_pair("max_age", "0");
+        } else if self.needs_consent.load(Relaxed) {
+            url.query_pairs_mut().append_pair("prompt", "consent");
         }
         if !acr_values.is_empty() {
             url.query_pairs_mut()
@@ -279,27 +342,62 @@ impl Oidc {
             redirect,
         )
         .await?;
-        let verified = id_token::verify(
-            &tokens.id_token,
-            &self.expected,
-            &provider.keys,
-            &attempt.nonce,
-            now,
-        );
-        let mut verified = verified.await?;
-        // Minimal ID tokens: groups and names are requested from the userinfo endpoint.
-        if !verified.has_groups
-            && let (Some(place), Some(access)) = (&provider.userinfo, &tokens.access_token)
-        {
-            let claims = provider::userinfo(&self.client, place, access).await?;
-            verified.add(&claims, &self.expected)?;
+        let text = tokens.id_token.as_ref().ok_or(OidcError::Malformed)?;
+        let nonce = Some(attempt.nonce.as_str());
+        let mut verified =
+            id_token::verify(text, &self.expected, &provider.keys, nonce, now).await?;
+        // Minimal ID tokens lack groups and names. A token with groups does not depend on this request.
+        let subject = verified.person.subject.clone();
+        let userinfo = match self.userinfo(&provider, &tokens, &subject).await {
+            Err(_) if verified.has_groups => None,
+            other => other?,
+        };
+        let mut userinfo_has_groups = false;
+        if let Some(claims) = &userinfo {
+            verified.add(claims, &self.expected)?;
+            userinfo_has_groups = matches!(self.expected.groups(claims), Ok(Some(_)));
         }
+        let is_ignored = tokens.refresh_token.is_none() && self.is_offline_access_configured();
+        if is_ignored && attempt.step_up.is_none() {
+            self.needs_consent.store(true, Relaxed);
+        }
+        let refresh_token = tokens.refresh_token.map(|secret| RefreshToken {
+            secret,
+            sid: verified.person.sid.clone(),
+            life: self.life_of(&verified.person, now),
+            groups_need_id_token: verified.has_groups && !userinfo_has_groups,
+        });
         Ok(Completed {
             person: verified.person,
+            names: verified.names,
+            refresh_token,
             auth_time: verified.auth_time,
             acr: verified.acr,
             leeway: self.registration.leeway,
         })
+    }
+
+    /// The claims of `subject`; `None` without an endpoint or an access token.
+    async fn userinfo(
+        &self,
+        provider: &Provider,
+        tokens: &Tokens,
+        subject: &str,
+    ) -> Result<Option<Value>, OidcError> {
+        let (Some(url), Some(access)) = (&provider.userinfo, &tokens.access_token) else {
+            return Ok(None);
+        };
+        let claims = provider::userinfo(&self.client, url, access).await?;
+        if claims.get("sub").and_then(Value::as_str) != Some(subject) {
+            return Err(IdentityError::Subject.into());
+        }
+        Ok(Some(claims))
+    }
+
+    /// How long the ID token of `person` lasts from `now`.
+    fn life_of(&self, person: &ProviderUser, now: u64) -> Duration {
+        let expires = person.until.saturating_sub(self.registration.leeway);
+        Duration::from_secs(expires.saturating_sub(now))
     }
 
     /// Whether the provider has reported a sign-out of this user, or of their session there, after
@@ -308,12 +406,6 @@ impl Oidc {
     #[must_use]
     pub fn has_signed_out(&self, person: &ProviderUser, since: Instant) -> bool {
         self.recent_sign_outs.has_signed_out(person, since)
-    }
-
-    /// Whether the claims from the sign-in are still valid: made by this provider, and not expired.
-    #[must_use]
-    pub fn has_valid_claims(&self, person: &ProviderUser, now: u64) -> bool {
-        person.issuer == self.registration.issuer && now < person.until
     }
 
     /// The URL that also signs the browser out at the provider and then returns to `redirect`;
@@ -378,6 +470,8 @@ pub enum OidcError {
     Denied(String),
     #[error("the provider rejected the code ({0})")]
     Code(String),
+    #[error("the provider refused the refresh token ({0})")]
+    Refused(&'static str),
     #[error("the provider is unreachable ({0})")]
     Unreachable(String),
     #[error("the token belongs to another sign-in (nonce)")]

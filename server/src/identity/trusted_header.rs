@@ -144,6 +144,7 @@ impl TrustedHeaders {
             issuer: ISSUER.to_owned(),
             subject: user.to_owned(),
             name: name.or(email).unwrap_or(user).to_owned(),
+            names: name.into_iter().chain(email).map(str::to_owned).collect(),
             groups: self.groups(groups.unwrap_or_default())?,
             means: AuthMethod::TrustedHeader,
             assurance: Some(assurance),

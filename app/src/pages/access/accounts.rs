@@ -69,7 +69,7 @@ fn actions(index: usize, account: &AccountRow, me: &str, runner: ActionRunner) -
         });
         view! {
             {row_button(words::NEW_LINK, words::new_link_for(&account.name), link)}
-            {disable(account, runner)}
+            {disable_button(&account.name, &account.name, account.disabled, runner)}
         }
     });
     view! {
@@ -79,18 +79,18 @@ fn actions(index: usize, account: &AccountRow, me: &str, runner: ActionRunner) -
     .into_any()
 }
 
-fn disable(account: &AccountRow, runner: ActionRunner) -> AnyView {
-    let name = account.name.clone();
-    let disabled = account.disabled;
+/// `id` names the person for the server, and `name` for the reader.
+pub fn disable_button(id: &str, name: &str, disabled: bool, runner: ActionRunner) -> AnyView {
+    let (id, name) = (id.to_owned(), name.to_owned());
     let (label, text) = if disabled {
         (words::enable_account(&name), words::ENABLE)
     } else {
         (words::disable_account(&name), words::DISABLE)
     };
     let toggle = Callback::new(move |()| {
-        let name = name.clone();
+        let id = id.clone();
         let done = words::account_set(&name, !disabled);
-        runner.perform(done, async move { account_disable(name, !disabled).await });
+        runner.perform(done, async move { account_disable(id, !disabled).await });
     });
     row_button(text, label, toggle)
 }

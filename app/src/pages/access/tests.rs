@@ -5,7 +5,10 @@ use quorate_model::{AccessRole, AuthMethod, Grant};
 
 use super::{Section, action_runner::ActionRunner, content};
 use crate::{
-    api::access::{AccessPageData, AccountRow, Administration, SessionRow, ShownOnce, TokenRow},
+    api::access::{
+        AccessPageData, AccountRow, Administration, ExternalUserRow, SessionRow, ShownOnce,
+        TokenRow,
+    },
     rendered::{at, html, person},
     words::access as words,
 };
@@ -57,6 +60,7 @@ fn administration() -> Administration {
     };
     Administration {
         accounts: vec![account("admin", false), account("viewer-1", true)],
+        external_users: Vec::new(),
         tokens: vec![token],
         clusters: vec!["demo".to_owned()],
     }
@@ -115,6 +119,24 @@ fn reduced_token_is_not_shown_as_active() {
 fn users_cannot_disable_themselves() {
     let people = page(Section::People, &access(Some(administration())));
     assert!(!people.contains("Disable admin"));
+}
+
+#[test]
+fn administrators_can_disable_other_external_users() {
+    let user = |name: &str, is_caller| ExternalUserRow {
+        id: format!("id-of-{name} (https://id.example)"),
+        name: name.to_owned(),
+        grants: Vec::new(),
+        is_disabled: false,
+        needs_sign_in: !is_caller,
+        is_caller,
+        seen_at: at(0),
+    };
+    let mut shown = administration();
+    shown.external_users = vec![user("anna", false), user("bob", true)];
+    let html = page(Section::People, &access(Some(shown)));
+    assert!(html.contains("Disable anna") && !html.contains("Disable bob"));
+    assert!(html.contains("id-of-anna") && html.contains(words::NEEDS_SIGN_IN));
 }
 
 #[test]

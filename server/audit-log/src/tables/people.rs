@@ -69,6 +69,19 @@ pub(crate) async fn key_of(
     Ok(key)
 }
 
+/// The names under which this person has acted, the newest first.
+pub(crate) async fn names(
+    read: impl Executor<'_>,
+    issuer: &str,
+    subject: &str,
+) -> sqlx::Result<Vec<String>> {
+    query_scalar("SELECT name FROM people WHERE issuer = ? AND subject = ? ORDER BY number DESC")
+        .bind(issuer)
+        .bind(subject)
+        .fetch_all(read)
+        .await
+}
+
 fn unusable(error: PersonalError) -> sqlx::Error {
     sqlx::Error::Decode(Box::new(error))
 }

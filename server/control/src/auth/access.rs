@@ -15,8 +15,9 @@ use quorate_model::{
 
 use super::{
     Scope,
+    external_rights::Lapse,
     logins::is_login,
-    store::{AccountTable, ExternalUserTable, TokenTable},
+    store::{AccountTable, ExternalUserTable, RefreshTokenTable, TokenTable},
 };
 use crate::{ControlError, Core, Operator, Result, RoleMapping, Session, Sessions, wording};
 
@@ -25,12 +26,25 @@ use crate::{ControlError, Core, Operator, Result, RoleMapping, Session, Sessions
 const MACHINE: &str = "command-line";
 
 /// What is known about the grants of an account or an external user.
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) enum KnownGrants {
     /// Disabled or denied: has no permissions at all.
     Revoked,
+    /// Has none until the sign-on proxy or the provider reports them again.
+    Lapsed(Lapse),
     Grants(Vec<Grant>),
     /// Only the identity provider knows.
     Unknown,
+}
+
+impl KnownGrants {
+    /// Empty unless they are known.
+    pub(super) fn into_grants(self) -> Vec<Grant> {
+        match self {
+            Self::Grants(grants) => grants,
+            Self::Revoked | Self::Lapsed(_) | Self::Unknown => Vec::new(),
+        }
+    }
 }
 
 /// Who the caller is and what they may do: sessions, tokens and permissions.
@@ -42,6 +56,7 @@ pub struct Access {
     pub(crate) sessions: Sessions,
     pub(crate) account_table: AccountTable,
     pub(crate) external_user_table: ExternalUserTable,
+    pub(crate) refresh_token_table: RefreshTokenTable,
     pub(crate) token_table: TokenTable,
 }
 
@@ -71,7 +86,7 @@ impl Access {
             _ => self.known_grants(&operator.key()).await?,
         };
         Ok(match known {
-            KnownGrants::Revoked => None,
+            KnownGrants::Revoked | KnownGrants::Lapsed(_) => None,
             KnownGrants::Grants(grants) => Some(grants),
             KnownGrants::Unknown => Some(operator.grants.clone()),
         })
@@ -79,21 +94,13 @@ impl Access {
 
     /// The grants of the user with this key ([`Operator::key`]), signed in or not.
     pub(crate) async fn known_grants(&self, key: &str) -> Result<KnownGrants> {
-        let Some((subject, _issuer)) = key.split_once('\n') else {
-            return Ok(match self.account_table.by_id(key).await? {
-                Some(stored) if stored.account.disabled => KnownGrants::Revoked,
-                Some(stored) => KnownGrants::Grants(stored.account.grants),
-                None => KnownGrants::Unknown,
-            });
-        };
-        let Some(mapping) = &self.role_mapping else {
-            return Ok(KnownGrants::Unknown);
-        };
-        let groups = self.external_user_table.groups(key).await?;
-        let known = groups.as_deref().unwrap_or_default();
-        Ok(match groups {
-            _ if mapping.is_denied(subject, known) => KnownGrants::Revoked,
-            Some(_) => KnownGrants::Grants(mapping.grants(subject, known)),
+        if key.contains('\n') {
+            let facts = self.user_facts(key).await?;
+            return Ok(facts.map_or(KnownGrants::Unknown, |facts| self.rights(&facts)));
+        }
+        Ok(match self.account_table.by_id(key).await? {
+            Some(stored) if stored.account.disabled => KnownGrants::Revoked,
+            Some(stored) => KnownGrants::Grants(stored.account.grants),
             None => KnownGrants::Unknown,
         })
     }
@@ -104,8 +111,8 @@ impl Access {
     /// # Errors
     /// `Store`.
     pub async fn reported_groups(&self, operator: &Operator) -> Result<Vec<String>> {
-        let groups = self.external_user_table.groups(&operator.key()).await?;
-        Ok(groups.unwrap_or_default())
+        let user = self.external_user_table.by_key(&operator.key()).await?;
+        Ok(user.map(|user| user.groups).unwrap_or_default())
     }
 
     /// `operator` with their current grants, for operations that take longer than a request.

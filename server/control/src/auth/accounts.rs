@@ -105,18 +105,19 @@ impl Accounts {
         Ok((account, secret))
     }
 
-    /// Disabling an account ends its sessions and links, and its tokens are rejected until it is
-    /// enabled again.
+    /// Disabling an account or an external user ends their sessions and links, and their tokens are
+    /// rejected until they are enabled again.
     ///
     /// # Errors
-    /// `NotAllowed`, `NotFound`, `Invalid` (the last administrator), `AuditUnavailable`.
+    /// `NotAllowed`, `NotFound`, `Invalid` (the last administrator, or a name of several people),
+    /// `AuditUnavailable`.
     pub async fn disable(&self, operator: &Operator, name: &str) -> Result<()> {
         let action = AuditAction::AccountDisabled;
         self.access.require_admin(operator, action).await?;
-        let mut account = self.access.account_named(name).await?.account;
-        if account.disabled {
+        let account = self.set_external_disabled(operator, name, true).await?;
+        let Some(mut account) = account.filter(|account| !account.disabled) else {
             return Ok(());
-        }
+        };
         self.check_administrator_left(&account).await?;
         account.disabled = true;
         let text = format!("Account {name} was disabled and its sessions were ended.");
@@ -125,14 +126,14 @@ impl Accounts {
     }
 
     /// # Errors
-    /// `NotAllowed`, `NotFound`, `AuditUnavailable`.
+    /// `NotAllowed`, `NotFound`, `Invalid` (a name of several people), `AuditUnavailable`.
     pub async fn enable(&self, operator: &Operator, name: &str) -> Result<()> {
         let action = AuditAction::AccountEnabled;
         self.access.require_admin(operator, action).await?;
-        let mut account = self.access.account_named(name).await?.account;
-        if !account.disabled {
+        let account = self.set_external_disabled(operator, name, false).await?;
+        let Some(mut account) = account.filter(|account| account.disabled) else {
             return Ok(());
-        }
+        };
         account.disabled = false;
         let text = format!("Account {name} was enabled.");
         let draft = Draft::access(operator, action, text).of_account(name);

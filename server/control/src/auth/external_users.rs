@@ -3,14 +3,31 @@
 
 use std::time::Instant;
 
-use quorate_audit_log::Draft;
+use quorate_audit_log::{Draft, reading};
 use quorate_model::{Actor, AuthMethod, Source, audit::AuditAction};
 
-use super::{access::display_key, sign_in::access_entry};
-use crate::{Access, Operator, Result, SessionRecord, SignIn};
+use super::{
+    access::{KnownGrants, display_key},
+    external_rights::UserFacts,
+    sign_in::access_entry,
+    store::StoredUser,
+};
+use crate::{Access, Operator, RefreshToken, Result, SessionRecord, SignIn};
 
 /// Session key of the provider's claims at sign-in; `sid` is the id of the session at the provider.
 pub const SIGNED_ON: &str = "signed_on";
+
+/// Precision of the last visit in milliseconds, so that not every request causes a write.
+const SEEN_PRECISION_MS: u64 = 5 * 60_000;
+
+/// A user as the proxy reports them with a request, or the provider at a sign-in.
+#[derive(Clone, Debug)]
+pub struct ReportedUser {
+    pub actor: Actor,
+    /// Email addresses and names, starting with the displayed one.
+    pub names: Vec<String>,
+    pub groups: Vec<String>,
+}
 
 /// A sign-out reported by an identity provider.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,50 +81,136 @@ impl ProviderSignOut {
 }
 
 impl Access {
-    /// The operator for a user whom the proxy identified in this request, or the provider at
-    /// sign-in, with the grants that the configuration maps to these groups.
-    #[must_use]
-    pub fn external_operator(
-        &self,
-        actor: Actor,
-        groups: &[String],
-        source: Source,
-        session: Option<String>,
-    ) -> Operator {
-        let mapping = self.role_mapping.as_ref();
-        let grants = mapping.map(|mapping| mapping.grants(&actor.subject, groups));
-        Operator {
-            actor,
-            grants: grants.unwrap_or_default(),
-            source,
-            session,
-        }
-    }
-
-    /// Stores the groups of `operator`. They decide what this user's tokens, approvals and pending
-    /// changes are allowed to do while the user is signed out.
-    pub async fn save_groups(&self, operator: &Operator, groups: &[String]) {
-        let person = operator.key();
-        let now = self.core.now();
-        // Reading must work even if the store cannot be written.
-        if let Err(error) = self
-            .external_user_table
-            .set_groups(&person, groups, now)
-            .await
-        {
-            tracing::warn!(%error, "cannot store the groups of a signed-in user");
-        }
-    }
-
-    /// Ends the sessions of a user who signed out at their provider; returns how many.
+    /// The operator for a user whom the proxy identified in this request.
     ///
     /// # Errors
-    /// `Store`; `AuditUnavailable` if the sessions have ended but that could not be recorded.
-    pub async fn end_provider_sessions(
+    /// `Store` if it cannot be read, because the user may be disabled.
+    pub async fn proxy_operator(&self, reported: ReportedUser, source: Source) -> Result<Operator> {
+        let (user, is_news) = self.visiting(&reported).await?;
+        // Reading must work even if the store cannot be written.
+        if is_news && let Err(error) = self.external_user_table.save(&user).await {
+            tracing::warn!(%error, "cannot store the groups of a signed-in user");
+        }
+        self.operator_of(reported.actor, user, source).await
+    }
+
+    /// Saves what the provider reported at a sign-in, and returns the operator for it.
+    ///
+    /// # Errors
+    /// `Store`, and `File` if `secrets.key` cannot be used.
+    pub async fn save_provider_sign_in(
         &self,
-        sign_out: &ProviderSignOut,
-        source: &Source,
-    ) -> Result<usize> {
+        reported: ReportedUser,
+        refresh_token: Option<RefreshToken>,
+        source: Source,
+    ) -> Result<Operator> {
+        let (user, _) = self.visiting(&reported).await?;
+        self.external_user_table.save(&user).await?;
+        if let Some(token) = refresh_token {
+            self.save_refresh_token(&user.key, token).await?;
+        }
+        self.operator_of(reported.actor, user, source).await
+    }
+
+    /// The operator of a session that began at the provider; `None` if the user has to sign in again. Only
+    /// renewals let a session outlast its ID token.
+    ///
+    /// # Errors
+    /// `Store`.
+    pub async fn provider_operator(
+        &self,
+        actor: Actor,
+        has_valid_id_token: bool,
+        hash: &str,
+        source: Source,
+    ) -> Result<Option<Operator>> {
+        let facts = self.user_facts(&actor.key()).await?;
+        let facts = facts.filter(|facts| has_valid_id_token || !facts.refresh_tokens.is_empty());
+        Ok(match facts.map(|facts| self.rights(&facts)) {
+            None | Some(KnownGrants::Lapsed(_)) => None,
+            Some(rights) => Some(Operator {
+                actor,
+                grants: rights.into_grants(),
+                source,
+                session: Some(hash.to_owned()),
+            }),
+        })
+    }
+
+    /// The user with what is reported now, and whether the store lacks some of that.
+    async fn visiting(&self, reported: &ReportedUser) -> Result<(StoredUser, bool)> {
+        let key = reported.actor.key();
+        let now = self.core.now();
+        let before = self.external_user_table.by_key(&key).await?;
+        let before = before.unwrap_or_default();
+        let mut user = StoredUser {
+            key,
+            is_refused: false,
+            ..before.clone()
+        };
+        user.add_names(&reported.names);
+        user.set_groups(&reported.groups);
+        let is_news =
+            user != before || before.seen_at > now || now.since(before.seen_at) > SEEN_PRECISION_MS;
+        user.seen_at = now;
+        Ok((user, is_news))
+    }
+
+    async fn operator_of(
+        &self,
+        actor: Actor,
+        user: StoredUser,
+        source: Source,
+    ) -> Result<Operator> {
+        let facts = self.facts_of(user).await?;
+        Ok(Operator {
+            actor,
+            grants: self.rights(&facts).into_grants(),
+            source,
+            session: None,
+        })
+    }
+
+    pub(super) fn rights(&self, facts: &UserFacts) -> KnownGrants {
+        facts.rights(self.role_mapping.as_deref(), self.core.now())
+    }
+
+    /// `None` for a user who never signed in.
+    pub(super) async fn user_facts(&self, key: &str) -> Result<Option<UserFacts>> {
+        match self.external_user_table.by_key(key).await? {
+            Some(user) => self.facts_of(user).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    pub(super) async fn facts_of(&self, user: StoredUser) -> Result<UserFacts> {
+        let is_disabled = self.external_user_table.is_disabled(&user.key).await?;
+        let refresh_tokens = self.refresh_token_table.of_person(&user.key).await?;
+        Ok(UserFacts {
+            user,
+            is_disabled,
+            refresh_tokens,
+        })
+    }
+
+    /// The data of 0.1.0 has names only in the audit log, and a person who has left never reports them again.
+    pub(crate) async fn copy_names_from_log(&self) -> Result<()> {
+        for mut user in self.external_user_table.list().await? {
+            if !user.names.is_empty() {
+                continue;
+            }
+            let (subject, issuer) = user.subject_and_issuer();
+            let names = reading::names_of(&self.core.log, issuer, subject).await?;
+            user.add_names(&names);
+            if !user.names.is_empty() {
+                self.external_user_table.save_claims(&user).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns how many sessions and logins have ended.
+    pub(super) async fn end_sessions_of(&self, sign_out: &ProviderSignOut) -> Result<usize> {
         let settled = self.sessions.rotations.pause().await;
         let sessions = self.sessions.table.list(None).await?;
         let mut ended = 0_usize;
@@ -119,6 +222,19 @@ impl Access {
         drop(settled);
         // Makes open streams check their session now.
         self.core.tick();
+        Ok(ended)
+    }
+
+    /// Ends the sessions of a user who signed out at their provider; returns how many.
+    ///
+    /// # Errors
+    /// `Store`; `AuditUnavailable` if the sessions have ended but that could not be recorded.
+    pub async fn end_provider_sessions(
+        &self,
+        sign_out: &ProviderSignOut,
+        source: &Source,
+    ) -> Result<usize> {
+        let ended = self.end_sessions_of(sign_out).await?;
         let actor = sign_out.actor();
         let name = &actor.name;
         let text = format!("{name} signed out at the OpenID provider. Sessions ended: {ended}.");

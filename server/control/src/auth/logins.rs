@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 pub(crate) use self::pending::PendingLogins;
-use super::{access::KnownGrants, tokens::is_covered};
+use super::{access::KnownGrants, external_rights::Lapse, tokens::is_covered};
 use crate::{
     Access, ControlError, Operator, Result, SIGNED_ON, SessionRecord, Sessions, SignIn,
     base::detached, milliseconds, secrets,
@@ -312,8 +312,10 @@ impl Access {
     }
 
     async fn login_grants(&self, owner: &LoginOwner) -> Result<Vec<Grant>> {
-        let KnownGrants::Grants(mut grants) = self.known_grants(&owner.actor.key()).await? else {
-            return Ok(Vec::new());
+        let mut grants = match self.known_grants(&owner.actor.key()).await? {
+            // An outage of the provider must not end the login.
+            KnownGrants::Lapsed(Lapse::Unanswered) => return Err(Lapse::Unanswered.error()),
+            known => known.into_grants(),
         };
         if self.role_mapping.is_some() {
             // Local accounts no longer sign in after a change of the mode.

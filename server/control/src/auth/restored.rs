@@ -17,6 +17,7 @@ use quorate_model::{
     audit::{AuditAction, Entry},
 };
 
+use super::external_accounts::EXTERNAL_USER;
 use crate::{Access, Accounts, ControlError, Result};
 
 /// Maximum time between the audit entry of a new password and the password in the store.
@@ -101,6 +102,10 @@ impl Accounts {
                 applied += 1;
             }
         }
+        for hash in disabled_users(since) {
+            let table = &self.access.external_user_table;
+            applied += u64::from(table.restore_disabled(hash).await?);
+        }
         for (name, since) in accounts(since) {
             let Some(stored) = self.account_table.by_name(&name).await? else {
                 continue;
@@ -143,12 +148,31 @@ fn credentials(since: &[Entry]) -> impl Iterator<Item = &str> {
         .filter_map(|entry| entry.sent.get("credential")?.as_str())
 }
 
+/// The external users who were disabled, and not enabled again.
+fn disabled_users(since: &[Entry]) -> BTreeSet<&str> {
+    let mut disabled = BTreeSet::new();
+    for entry in since {
+        let Some(hash) = entry.sent.get(EXTERNAL_USER).and_then(|hash| hash.as_str()) else {
+            continue;
+        };
+        if entry.has_action(AuditAction::AccountDisabled) {
+            disabled.insert(hash);
+        } else {
+            disabled.remove(hash);
+        }
+    }
+    disabled
+}
+
 fn accounts(since: &[Entry]) -> BTreeMap<String, AccountHistory> {
     let mut accounts: BTreeMap<String, AccountHistory> = BTreeMap::new();
     for entry in since {
         let Some(name) = entry.sent.get("account").and_then(|name| name.as_str()) else {
             continue;
         };
+        if entry.sent.get(EXTERNAL_USER).is_some() {
+            continue;
+        }
         let account = accounts.entry(name.to_owned()).or_default();
         match entry.known_action() {
             Some(AuditAction::AccountDisabled) => account.disabled = Some(true),

@@ -1,28 +1,43 @@
 //! Roles of external users: an explicit table with exact names. Users it does not name get no
 //! roles.
 
+use std::time::Duration;
+
 use quorate_audit_log::Draft;
 use quorate_model::{Grant, audit::AuditAction};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
+use super::{external_rights::GROUPS_LIFE, store::StoredUser};
 use crate::wording;
 
 /// The subject of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupOrUser {
     Group(String),
-    /// A subject as the issuer writes it.
+    /// A subject as the issuer writes it. A denial may also have an email address or a name.
     User(String),
 }
 
 /// `[[identity.grants]]`, `denied_groups` and `denied_users` of the configuration.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RoleMapping {
     pub given: Vec<(GroupOrUser, Grant)>,
     /// These users and the members of these groups have no permissions, whatever other groups they
     /// are in.
     pub denied: Vec<GroupOrUser>,
+    /// How long a user's groups count after the proxy or the provider last reported them.
+    pub groups_expire_after: Duration,
+}
+
+impl Default for RoleMapping {
+    fn default() -> Self {
+        Self {
+            given: Vec::new(),
+            denied: Vec::new(),
+            groups_expire_after: GROUPS_LIFE,
+        }
+    }
 }
 
 impl GroupOrUser {
@@ -30,13 +45,6 @@ impl GroupOrUser {
         match self {
             Self::Group(group) => ("group", group),
             Self::User(subject) => ("user", subject),
-        }
-    }
-
-    fn is_about(&self, subject: &str, groups: &[String]) -> bool {
-        match self {
-            Self::Group(group) => groups.contains(group),
-            Self::User(user) => user == subject,
         }
     }
 }
@@ -130,22 +138,23 @@ impl RoleMapping {
         draft
     }
 
-    #[must_use]
-    pub fn is_denied(&self, subject: &str, groups: &[String]) -> bool {
-        self.denied
-            .iter()
-            .any(|rule| rule.is_about(subject, groups))
+    pub(super) fn is_denied(&self, user: &StoredUser) -> bool {
+        self.denied.iter().any(|rule| match rule {
+            GroupOrUser::Group(group) => user.groups.contains(group),
+            GroupOrUser::User(name) => user.is_known_as(name),
+        })
     }
 
-    /// The grants of a user who is in these groups.
-    #[must_use]
-    pub fn grants(&self, subject: &str, groups: &[String]) -> Vec<Grant> {
-        if self.is_denied(subject, groups) {
-            return Vec::new();
-        }
+    /// The grants of a user who is not denied. Only the exact subject gives a role: users may be able to choose
+    /// their names.
+    pub(super) fn grants(&self, user: &StoredUser) -> Vec<Grant> {
         let mut grants: Vec<Grant> = Vec::new();
         for (rule, grant) in &self.given {
-            if rule.is_about(subject, groups) && !grants.contains(grant) {
+            let applies = match rule {
+                GroupOrUser::Group(group) => user.groups.contains(group),
+                GroupOrUser::User(subject) => subject == user.subject_and_issuer().0,
+            };
+            if applies && !grants.contains(grant) {
                 grants.push(grant.clone());
             }
         }
@@ -173,6 +182,7 @@ mod tests {
                 ),
             ],
             denied: vec![GroupOrUser::Group("contractors".to_owned())],
+            ..RoleMapping::default()
         };
         let draft = mapping.draft();
         assert_eq!(
@@ -184,6 +194,22 @@ mod tests {
     }
 
     #[test]
+    fn name_denies_but_gives_no_role() {
+        let rule = GroupOrUser::User("root".to_owned());
+        let mapping = RoleMapping {
+            given: vec![(rule.clone(), Grant::everywhere(AccessRole::Admin))],
+            denied: vec![rule],
+            ..RoleMapping::default()
+        };
+        let user = StoredUser {
+            key: "4711\nhttps://id".to_owned(),
+            names: vec!["root".to_owned()],
+            ..StoredUser::default()
+        };
+        assert!(mapping.is_denied(&user) && mapping.grants(&user).is_empty());
+    }
+
+    #[test]
     fn version_changes_with_any_row() {
         let table = |name: &str, role, denied: &[&str]| RoleMapping {
             given: vec![(GroupOrUser::Group(name.to_owned()), Grant::everywhere(role))],
@@ -191,6 +217,7 @@ mod tests {
                 .iter()
                 .map(|name| GroupOrUser::User((*name).to_owned()))
                 .collect(),
+            ..RoleMapping::default()
         };
         let first = table("ops", AccessRole::Operator, &[]).version();
         assert_eq!(first, table("ops", AccessRole::Operator, &[]).version());

@@ -14,8 +14,8 @@ use super::{
     access::KnownGrants, accounts::check_grants, data::check_name, logins, store::StoredToken,
 };
 use crate::{
-    Access, Accounts, BREAK_GLASS, ControlError, GroupOrUser, Operator, Result, Token,
-    milliseconds, secrets, wording,
+    Access, Accounts, BREAK_GLASS, ControlError, Operator, Result, Token, milliseconds, secrets,
+    wording,
 };
 
 const PREFIX: &str = "qt_";
@@ -178,7 +178,8 @@ impl Access {
     /// creator could still assign.
     ///
     /// # Errors
-    /// `NotSignedIn` (unknown, expired, revoked, creator's account disabled), `LoginEnded`, `Store`.
+    /// `NotSignedIn` (unknown, expired, revoked, creator's account disabled), `LoginEnded`,
+    /// `RightsLapsed`, `Store`.
     pub async fn operator_by_token(&self, secret: &Secret, source: Source) -> Result<Operator> {
         // Other bearer values are never tokens of Quorate.
         if !secret.reveal().starts_with(PREFIX) || secret.reveal().len() > 128 {
@@ -191,8 +192,13 @@ impl Access {
         let hash = secrets::digest(secret.reveal());
         let found = self.token_table.by_hash(&hash).await?;
         let found = found.ok_or(ControlError::NotSignedIn)?;
-        let grants = self.valid_grants(&found).await?;
-        let grants = grants.ok_or(ControlError::NotSignedIn)?;
+        let Some(grants) = self.valid_grants(&found).await? else {
+            let is_live = !found.token.revoked && found.token.expires_at > now;
+            return Err(match self.known_grants(&found.creator).await? {
+                KnownGrants::Lapsed(lapse) if is_live => lapse.error(),
+                _ => ControlError::NotSignedIn,
+            });
+        };
         let token = found.token;
         if token
             .last_used
@@ -225,13 +231,6 @@ impl Access {
         }
     }
 
-    /// Whether the creator is an external user, whose groups can be denied.
-    fn may_be_denied(&self, creator: &str) -> bool {
-        let denied = self.role_mapping.iter().flat_map(|mapping| &mapping.denied);
-        let mut groups = denied.filter(|denied| matches!(denied, GroupOrUser::Group(_)));
-        creator.contains('\n') && groups.next().is_some()
-    }
-
     async fn valid_grants(&self, stored: &StoredToken) -> Result<Option<Vec<Grant>>> {
         if stored.token.revoked || stored.token.expires_at <= self.core.now() {
             return Ok(None);
@@ -240,9 +239,9 @@ impl Access {
     }
 
     /// A token's effective grants: those that its creator could still assign. `None` once the
-    /// creator's account is disabled, the creator is denied, or the break-glass session that
-    /// created it is over. If the creator's grants are unknown (Quorate's own machine), the token
-    /// keeps its grants.
+    /// creator's account is disabled, an external creator has no rights, or the break-glass
+    /// session that created it is over. If the creator's grants are unknown (Quorate's own
+    /// machine), the token keeps its grants.
     pub(crate) async fn effective_grants(
         &self,
         stored: &StoredToken,
@@ -255,12 +254,12 @@ impl Access {
             return Ok(open.then(|| stored.token.grants.clone()));
         }
         let grants = stored.token.grants.clone();
-        Ok(match self.known_grants(&stored.creator).await? {
-            KnownGrants::Revoked => None,
+        let creator = stored.creator.as_str();
+        Ok(match self.known_grants(creator).await? {
+            KnownGrants::Revoked | KnownGrants::Lapsed(_) => None,
             KnownGrants::Grants(held) => Some(still_assignable(&held, grants)),
-            // It is unknown whether the creator is in a denied group: the token works again after
-            // they sign in.
-            KnownGrants::Unknown if self.may_be_denied(&stored.creator) => None,
+            // The groups of an external creator were lost: the token works again after they sign in.
+            KnownGrants::Unknown if self.role_mapping.is_some() && creator.contains('\n') => None,
             KnownGrants::Unknown => Some(grants),
         })
     }

@@ -18,7 +18,10 @@ use quorate_object_storage::Digest;
 use serde::{Deserialize, Serialize};
 
 use super::require_room;
-use crate::{ControlError, Result, base::database::STORE_FILE};
+use crate::{
+    ControlError, Result,
+    base::{database::STORE_FILE, secrets_key::SECRETS_KEY_FILE},
+};
 
 pub(crate) const DATABASES: [&str; 2] = [AUDIT_FILE, STORE_FILE];
 /// The latch is first: a restore installs it before anything that grants access.
@@ -41,7 +44,10 @@ pub(crate) struct BackupManifest {
 
 /// The names of all files that a backup may have.
 pub(crate) fn file_names() -> impl Iterator<Item = &'static str> {
-    SMALL_FILES.into_iter().chain(DATABASES)
+    SMALL_FILES
+        .into_iter()
+        .chain([SECRETS_KEY_FILE])
+        .chain(DATABASES)
 }
 
 impl BackupManifest {

@@ -27,7 +27,7 @@ use crate::{
         require_sqlite,
         schedule::PROGRESS_FILE,
     },
-    base::{database, database::STORE_FILE, schema::SCHEMA},
+    base::{database, database::STORE_FILE, schema::SCHEMA, secrets_key::SECRETS_KEY_FILE},
 };
 
 const REASON: &str = "Quorate was restored from a backup.";
@@ -158,7 +158,9 @@ impl Restore {
         // SQLite would apply a write-ahead file that stays to the restored database.
         let journals = DATABASES.map(|name| [format!("{name}-wal"), format!("{name}-shm")]);
         let names = archive::file_names().chain([PROGRESS_FILE]);
+        // A backup without encryption lacks this key. The present one may fit its secrets.
         let names = names
+            .filter(|name| *name != SECRETS_KEY_FILE || self.work.path().join(name).exists())
             .map(str::to_owned)
             .chain(journals.into_iter().flatten());
         let mut old: Vec<String> = names.filter(|name| directory.join(name).exists()).collect();

@@ -16,6 +16,12 @@ pub enum ControlError {
     NotSignedIn,
     #[error("your login has expired or was ended")]
     LoginEnded,
+    /// The proxy or the provider has to report the person behind a token again.
+    #[error("{what}")]
+    RightsLapsed {
+        what: &'static str,
+        hint: &'static str,
+    },
     #[error("access is suspended, because Quorate's data was restored from an earlier state")]
     Suspended,
     #[error("the name or password is wrong")]
@@ -167,6 +173,7 @@ impl ControlError {
                 "Sign in, or send a valid API token.".to_owned(),
             ),
             Self::LoginEnded => (401, "login-ended", "Run `quorate login`. Your plans and maintenance stay open.".to_owned()),
+            Self::RightsLapsed { hint, .. } => (401, "rights-lapsed", (*hint).to_owned()),
             Self::Suspended => (
                 401,
                 "access-suspended",

@@ -4,10 +4,16 @@ use quorate_database::{Migration, Schema};
 
 pub(crate) const SCHEMA: Schema = Schema {
     name: "store",
-    migrations: &[Migration {
-        tables: TABLES,
-        guards: &[],
-    }],
+    migrations: &[
+        Migration {
+            tables: TABLES,
+            guards: &[],
+        },
+        Migration {
+            tables: RIGHTS_OF_EXTERNAL_USERS,
+            guards: &[],
+        },
+    ],
 };
 
 const TABLES: &str = "
@@ -214,6 +220,27 @@ const TABLES: &str = "
      CREATE TABLE schedules (
          name TEXT PRIMARY KEY,
          state TEXT NOT NULL
+     ) STRICT;";
+
+const RIGHTS_OF_EXTERNAL_USERS: &str = "
+     ALTER TABLE external_users ADD COLUMN known_as TEXT NOT NULL DEFAULT '';
+     ALTER TABLE external_users ADD COLUMN refused INTEGER NOT NULL DEFAULT 0;
+
+     CREATE TABLE disabled_users (
+         hash TEXT PRIMARY KEY
+     ) STRICT;
+
+     CREATE TABLE refresh_tokens (
+         id TEXT NOT NULL UNIQUE,
+         person TEXT NOT NULL REFERENCES external_users (person) ON DELETE CASCADE,
+         sid TEXT NOT NULL,
+         encrypted BLOB NOT NULL,
+         groups_need_id_token INTEGER NOT NULL,
+         created_at INTEGER NOT NULL,
+         confirmed_at INTEGER NOT NULL,
+         due_at INTEGER NOT NULL,
+         unanswered_since INTEGER,
+         PRIMARY KEY (person, sid)
      ) STRICT;";
 
 #[cfg(test)]

@@ -86,8 +86,10 @@ const READ_ONLY: &[&str] = &[
     "access.operator",
     "accounts.tokens",
     "access.operator_by_token",
-    "access.external_operator",
-    "access.save_groups",
+    "accounts.external_users",
+    "access.proxy_operator",
+    "access.provider_operator",
+    "access.save_provider_sign_in",
     "access.current_operator",
     "access.require_not_suspended",
     "access.person",
@@ -198,6 +200,8 @@ const COVERED: &[&str] = &[
     "sign_in.approve_login",
     "sign_in.deny_login",
     "sign_in.end_login",
+    // Tested over HTTP in `oidc::renewal`.
+    "access.start_renewals",
     // Tested with the program in `backups`.
     "backups.create",
     // Tested over HTTP in `audit_log_replaced`.

@@ -20,6 +20,7 @@ use crate::{
 /// Use cases that need a permission.
 const PERMISSIONS: &[(&str, Permission)] = &[
     ("accounts.list", Permission::Administer),
+    ("accounts.external_users", Permission::Administer),
     ("accounts.create", Permission::Administer),
     ("accounts.create_link", Permission::Administer),
     ("accounts.disable", Permission::Administer),
@@ -68,12 +69,8 @@ const PERMISSIONS: &[(&str, Permission)] = &[
 /// Use cases that need no permission of their own, grouped by reason.
 const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
     (
-        "reads or updates the permissions of the caller",
-        &[
-            "access.current_operator",
-            "monitor.require_permission",
-            "access.save_groups",
-        ],
+        "reads the permissions of the caller",
+        &["access.current_operator", "monitor.require_permission"],
     ),
     (
         "depends on the action; checked by other tests",
@@ -208,6 +205,7 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
     let hour = Duration::from_secs(3_600);
     match name {
         "accounts.list" => control.accounts.list(operator).await.map(drop),
+        "accounts.external_users" => control.accounts.external_users(operator).await.map(drop),
         "accounts.create" => control
             .accounts
             .create(operator, "A", viewer)

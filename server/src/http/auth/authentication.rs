@@ -10,7 +10,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use quorate_app::{pages::suspended, session::Visitor};
-use quorate_control::{BreakGlassSession, Operator};
+use quorate_control::{BreakGlassSession, ControlError, Operator};
 use quorate_model::{AuthMethod, Source};
 use serde_json::Value;
 use tower_sessions::Session;
@@ -214,7 +214,7 @@ async fn local_operator(
     Ok(operator)
 }
 
-/// Uses the provider's claims from the sign-in while they are valid, and the current role mapping.
+/// Uses the identity from the sign-in, with the groups that the provider has reported last.
 async fn oidc_operator(
     console: &Console,
     oidc: &Oidc,
@@ -226,7 +226,7 @@ async fn oidc_operator(
         return Ok(None);
     };
     let hash = sessions::hash(id);
-    let operator = provider_operator(console, oidc, &person, &hash, Source::default());
+    let operator = provider_operator(console, oidc, &person, &hash, Source::default()).await?;
     let account = session.get::<String>(sessions::ACCOUNT).await?;
     let Some(operator) = operator.filter(|operator| account == Some(operator.key())) else {
         return Ok(None);
@@ -239,20 +239,26 @@ async fn oidc_operator(
     Ok(Some(Operator { source, ..operator }))
 }
 
-/// The current operator for a user who signed in at the provider; `None` once the claims have
-/// expired.
-#[must_use]
-pub fn provider_operator(
+/// The current operator for a user who signed in at the provider; `None` once they have to sign in
+/// again.
+///
+/// # Errors
+/// If the store cannot be read.
+pub async fn provider_operator(
     console: &Console,
     oidc: &Oidc,
     person: &ProviderUser,
     hash: &str,
     source: Source,
-) -> Option<Operator> {
+) -> Result<Option<Operator>, ControlError> {
+    if person.issuer != oidc.issuer() {
+        return Ok(None);
+    }
+    let has_valid_id_token = console.unix_time() < person.until;
     let access = &console.control.access;
-    let session = Some(hash.to_owned());
-    oidc.has_valid_claims(person, console.unix_time())
-        .then(|| access.external_operator(person.actor(), &person.groups, source, session))
+    access
+        .provider_operator(person.actor(), has_valid_id_token, hash, source)
+        .await
 }
 
 /// The operator of a break-glass session, until it expires.
@@ -290,7 +296,8 @@ async fn proxy_operator(
     let mut operator = match found {
         Ok(Some(operator)) => operator,
         Ok(None) => return Ok(None),
-        Err(reason) => {
+        Err(AssertionFailure::Store(error)) => return Err(error.into()),
+        Err(AssertionFailure::Rejected(reason)) => {
             tracing::warn!(
                 request_id = source.request_id,
                 peer = source.peer,
@@ -321,16 +328,23 @@ async fn proxy_operator(
     Ok(Some(operator))
 }
 
+/// Why an assertion of the proxy gives no operator.
+pub enum AssertionFailure {
+    Rejected(IdentityError),
+    Store(ControlError),
+}
+
 /// The user that the proxy asserts, with their current grants.
 pub async fn asserted_operator(
     console: &Console,
     proxied: &SignOnProxy,
     presented: &IdentityHeaders,
     source: Source,
-) -> Result<Option<Operator>, IdentityError> {
+) -> Result<Option<Operator>, AssertionFailure> {
     let peer = source.peer.as_deref();
     let now = console.unix_time();
-    let Some(known) = proxied.known(presented, peer, now).await? else {
+    let known = proxied.known(presented, peer, now).await;
+    let Some(known) = known.map_err(AssertionFailure::Rejected)? else {
         return Ok(None);
     };
     let source = Source {
@@ -338,9 +352,8 @@ pub async fn asserted_operator(
         ..source
     };
     let access = &console.control.access;
-    let operator = access.external_operator(known.actor(), &known.groups, source, None);
-    access.save_groups(&operator, &known.groups).await;
-    Ok(Some(operator))
+    let operator = access.proxy_operator(known.into_reported(), source).await;
+    operator.map(Some).map_err(AssertionFailure::Store)
 }
 
 async fn bind_session(

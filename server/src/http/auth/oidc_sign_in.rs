@@ -94,8 +94,20 @@ pub async fn callback(
         Ok(attempt) => {
             let now = console.unix_time();
             let completed = oidc.complete(&answer, &attempt, &redirect, now).await;
-            match (completed, &attempt.step_up) {
-                (completed, Some(id)) => {
+            let again = match &completed {
+                Ok(_) => None,
+                Err(error) => {
+                    let mut acr_values = Vec::new();
+                    if attempt.step_up.is_some() {
+                        acr_values = console.control.step_up.acr_values();
+                    }
+                    oidc.begin_again(&redirect, &attempt, error, source.address(), &acr_values)
+                        .await
+                }
+            };
+            match (again, completed, &attempt.step_up) {
+                (Some(started), _, _) => redirect_to_provider(&console, &started),
+                (None, completed, Some(id)) => {
                     let request = ProviderReturn {
                         session: &session,
                         source: &source,
@@ -105,11 +117,10 @@ pub async fn callback(
                     let operator = visitor.as_ref();
                     complete_step_up(&console, operator, id, completed, &request).await?
                 }
-                (Ok(completed), None) => {
-                    let person = completed.person;
-                    complete_sign_in(&console, oidc, &session, person, &attempt, &source).await?
+                (None, Ok(completed), None) => {
+                    complete_sign_in(&console, oidc, &session, completed, &attempt, &source).await?
                 }
-                (Err(error), None) => refused(&console, &error, &attempt.next, &source).await,
+                (None, Err(error), None) => refused(&console, &error, &attempt.next, &source).await,
             }
         }
     };
@@ -192,17 +203,25 @@ async fn complete_sign_in(
     console: &Console,
     oidc: &Oidc,
     session: &Session,
-    person: ProviderUser,
+    completed: Completed,
     attempt: &SignInAttempt,
     source: &Source,
 ) -> Result<Response, HttpError> {
     let next = attempt.next.as_str();
     let control = &console.control;
-    let operator =
-        control
-            .access
-            .external_operator(person.actor(), &person.groups, source.clone(), None);
-    control.access.save_groups(&operator, &person.groups).await;
+    let reported = completed.reported();
+    let (person, refresh_token) = (completed.person, completed.refresh_token);
+    let is_renewed = refresh_token.is_some();
+    let saved = control
+        .access
+        .save_provider_sign_in(reported, refresh_token, source.clone());
+    let operator = match saved.await {
+        Ok(operator) => operator,
+        Err(error) => {
+            let code = error_code(&error);
+            return Ok(back_with_error(console, "/sign-in", &code, next));
+        }
+    };
     let key = operator.key();
     let before = session.get::<String>(sessions::ACCOUNT).await?;
     let before = before.filter(|before| *before != key);
@@ -216,7 +235,9 @@ async fn complete_sign_in(
     sessions::start(session, &key, source, AuthMethod::Oidc).await?;
     sessions::save_roles(session, &operator.grants).await?;
     session.insert(sessions::SIGNED_ON, &person).await?;
-    sessions::expire_at(session, person.until);
+    if !is_renewed {
+        sessions::expire_at(session, person.until);
+    }
     // Saved before the check, so that a concurrent sign-out is noticed by either this code or the
     // sign-out.
     session.save().await?;
@@ -342,7 +363,7 @@ async fn complete_step_up(
     };
     let claims = FreshSignIn {
         auth_time: completed.auth_time,
-        acr: completed.acr,
+        acr: completed.acr.clone(),
         asked_at: console
             .unix_time()
             .saturating_sub(request.began.elapsed().as_secs()),
@@ -353,7 +374,7 @@ async fn complete_step_up(
         Ok(verified) => verified,
         Err(error) => return Ok(back_to_challenge(console, id, &error_code(&error))),
     };
-    match refresh_session(console, operator, completed.person, request).await? {
+    match refresh_session(console, operator, completed, request).await? {
         Some(operator) => continue_action(console, &operator, verified, request.headers).await,
         None => {
             let source = &operator.source;
@@ -381,7 +402,7 @@ async fn step_up_failed(
 async fn refresh_session(
     console: &Console,
     operator: &Operator,
-    person: ProviderUser,
+    completed: Completed,
     request: &ProviderReturn<'_>,
 ) -> Result<Option<Operator>, HttpError> {
     let session = request.session;
@@ -389,6 +410,8 @@ async fn refresh_session(
     let oidc = require_oidc_mode(console)?;
     let before = session.get::<ProviderUser>(sessions::SIGNED_ON).await?;
     let before = before.ok_or_else(HttpError::not_signed_in)?;
+    let reported = completed.reported();
+    let (person, refresh_token) = (completed.person, completed.refresh_token);
     let person = ProviderUser {
         // A fresh sign-in proves the user's presence, but does not extend the session.
         until: person.until.min(before.until),
@@ -396,8 +419,9 @@ async fn refresh_session(
         ..person
     };
     let source = operator.source.clone();
-    let now = access.external_operator(person.actor(), &person.groups, source, None);
-    access.save_groups(&now, &person.groups).await;
+    let now = access
+        .save_provider_sign_in(reported, refresh_token, source)
+        .await?;
     let claims = serde_json::to_value(&person).map_err(|_| HttpError::internal())?;
     let stored = &console.control.sessions;
     let logins = stored

@@ -296,7 +296,7 @@ async fn current_operator(
         StreamIdentity::ProviderUser { person, hash } => {
             check_session(console, hash).await?;
             let oidc = console.identity.oidc().ok_or(End::SignedOut)?;
-            authentication::provider_operator(console, oidc, person, hash, source)
+            authentication::provider_operator(console, oidc, person, hash, source).await?
         }
         StreamIdentity::Entered { entered, hash } => {
             check_session(console, hash).await?;

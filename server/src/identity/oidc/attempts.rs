@@ -41,6 +41,8 @@ pub struct SignInAttempt {
     pub next: String,
     /// The step-up challenge, if a signed-in user signs in again to answer it.
     pub step_up: Option<String>,
+    /// Whether it asks for the scope `offline_access`, although the configuration does not.
+    pub adds_offline_access: bool,
     browser: [u8; 32],
     pub began: Instant,
 }
@@ -113,6 +115,7 @@ impl Attempts {
             verifier: random_text(),
             next: next.to_owned(),
             step_up: None,
+            adds_offline_access: true,
             browser: Sha256::digest(browser.as_bytes()).into(),
             began: Instant::now(),
         };

@@ -7,7 +7,7 @@ use subtle::ConstantTimeEq as _;
 use super::{OidcError, ProviderUser};
 use crate::identity::{
     ExpectedClaims, IdentityError, KeySource,
-    assertion::{Jwt, name},
+    assertion::{Jwt, names},
     is_valid_name,
 };
 
@@ -16,19 +16,20 @@ pub struct VerifiedToken {
     pub person: ProviderUser,
     /// Whether there was a groups claim.
     pub has_groups: bool,
-    /// Whether there was a name in addition to the subject.
-    has_name: bool,
+    /// Email addresses and names in addition to the subject.
+    pub names: Vec<String>,
     /// When the user was authenticated, in seconds since 1970.
     pub auth_time: Option<u64>,
     /// The strength of the authentication.
     pub acr: Option<String>,
 }
 
+/// `nonce` is `None` for a renewal, whose token needs none.
 pub async fn verify(
     text: &Secret,
     expected: &ExpectedClaims,
     keys: &KeySource,
-    nonce: &str,
+    nonce: Option<&str>,
     now: u64,
 ) -> Result<VerifiedToken, OidcError> {
     let token = expected.signed_token(text.reveal(), keys).await?;
@@ -42,15 +43,15 @@ pub async fn verify(
         return Err(IdentityError::Incomplete.into());
     }
     let received = token.text("nonce").unwrap_or_default();
-    let same: bool = received.as_bytes().ct_eq(nonce.as_bytes()).into();
-    if !same {
+    let is_same = |nonce: &str| bool::from(received.as_bytes().ct_eq(nonce.as_bytes()));
+    if !nonce.is_none_or(is_same) {
         return Err(OidcError::Nonce);
     }
     check_authorized_party(&token, &expected.audience)?;
     let sid = token.text("sid").filter(|sid| is_valid_name(sid));
     Ok(VerifiedToken {
         has_groups: expected.groups(token.claims())?.is_some(),
-        has_name: name(token.claims()).is_some(),
+        names: known.names,
         auth_time: token.claim("auth_time").and_then(Value::as_u64),
         acr: token
             .text("acr")
@@ -83,13 +84,12 @@ fn check_authorized_party(token: &Jwt<'_>, client: &str) -> Result<(), OidcError
 impl VerifiedToken {
     /// Adds claims from the userinfo endpoint that a minimal ID token does not contain.
     pub fn add(&mut self, claims: &Value, expected: &ExpectedClaims) -> Result<(), OidcError> {
-        let subject = claims.get("sub").and_then(Value::as_str);
-        if subject != Some(self.person.subject.as_str()) {
-            return Err(OidcError::Identity(IdentityError::Subject));
+        if !self.has_groups {
+            self.person.groups = expected.groups(claims)?.unwrap_or_default();
         }
-        self.person.groups = expected.groups(claims)?.unwrap_or_default();
-        if let Some(name) = name(claims).filter(|_| !self.has_name) {
-            self.person.name = name.to_owned();
+        self.names.extend(names(claims));
+        if let Some(name) = self.names.first() {
+            self.person.name.clone_from(name);
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
-//! Direct requests to the provider: its discovery document, which is cached, tokens for a code, and
-//! claims about the user. Responses are limited in size, redirects are not followed, and nothing in
-//! them is logged.
+//! Direct requests to the provider: its discovery document, which is cached, tokens for a code or
+//! a refresh token, and claims about the user. Responses are limited in size, redirects are not
+//! followed, and nothing in them is logged.
 //!
 //! The document must name exactly this issuer, and its URLs must be as protected as the issuer's.
 //! While the provider is unavailable, the last document stays valid for a day.
@@ -21,7 +21,7 @@ use serde_json::Value;
 use tokio::sync::Mutex;
 use url::{Url, form_urlencoded};
 
-use super::{ClientRegistration, OidcError};
+use super::{ClientRegistration, OFFLINE_ACCESS, OidcError};
 use crate::identity::{KeyLocation, KeySource, KeyTimeouts, http, protected};
 
 const REFRESH_AFTER: Duration = Duration::from_secs(60 * 60);
@@ -42,6 +42,7 @@ pub struct Provider {
     pub names_itself: bool,
     /// Whether it accepts the client secret only in the body.
     pub secret_in_body: bool,
+    pub offers_offline_access: bool,
 }
 
 #[derive(Deserialize)]
@@ -53,6 +54,7 @@ struct DiscoveryDocument {
     userinfo_endpoint: Option<String>,
     end_session_endpoint: Option<String>,
     token_endpoint_auth_methods_supported: Option<Vec<String>>,
+    scopes_supported: Option<Vec<String>>,
     #[serde(default)]
     authorization_response_iss_parameter_supported: bool,
 }
@@ -145,7 +147,9 @@ impl Discovery {
                 .map_err(OidcError::Unreachable)?,
         };
         let optional = |text: &Option<String>| text.as_deref().map(|text| self.parse_url(text));
+        let scopes = document.scopes_supported.as_deref().unwrap_or_default();
         Ok(Provider {
+            offers_offline_access: scopes.iter().any(|scope| scope == OFFLINE_ACCESS),
             authorization: self.parse_url(&document.authorization_endpoint)?,
             token: self.parse_url(&document.token_endpoint)?,
             userinfo: optional(&document.userinfo_endpoint).transpose()?,
@@ -171,16 +175,33 @@ fn in_body(methods: Option<&[String]>) -> bool {
     !takes("client_secret_basic") && takes("client_secret_post")
 }
 
-/// Dropped as soon as they are evaluated.
+/// The errors with which providers refuse a refresh token or its user. Dex uses `invalid_request`. Other errors are
+/// about Quorate's registration or the provider itself, and say nothing about the user.
+const REFUSALS: [&str; 6] = [
+    "invalid_grant",
+    "invalid_request",
+    "access_denied",
+    "consent_required",
+    "interaction_required",
+    "login_required",
+];
+
+/// Only the refresh token is kept.
 pub struct Tokens {
-    pub id_token: Secret,
+    pub id_token: Option<Secret>,
     pub access_token: Option<Secret>,
+    pub refresh_token: Option<Secret>,
+    /// Of the access token.
+    pub life: Option<Duration>,
 }
 
 #[derive(Deserialize)]
 struct TokenResponse {
     id_token: Option<String>,
     access_token: Option<String>,
+    refresh_token: Option<String>,
+    /// Some providers send a text.
+    expires_in: Option<Value>,
 }
 
 #[derive(Deserialize)]
@@ -197,13 +218,55 @@ pub async fn redeem(
     verifier: &str,
     redirect: &str,
 ) -> Result<Tokens, OidcError> {
-    let named_by_header = registration.secret.is_some() && !provider.secret_in_body;
-    let mut fields = vec![
+    let fields = [
         ("grant_type", "authorization_code"),
         ("code", code),
         ("redirect_uri", redirect),
         ("code_verifier", verifier),
     ];
+    let request = token_request(client, provider, registration, &fields);
+    let (status, bytes) = fetch(request).await?;
+    if status.is_success() {
+        return read_tokens(&bytes);
+    }
+    Err(match serde_json::from_slice::<ErrorResponse>(&bytes) {
+        Ok(refused) => OidcError::Code(plain_code(&refused.error)),
+        Err(_) => OidcError::Unreachable(format!("token endpoint: {status}")),
+    })
+}
+
+/// Redeems a refresh token. Only the error `Refused` is a decision about the user.
+pub async fn refresh(
+    client: &Client,
+    provider: &Provider,
+    registration: &ClientRegistration,
+    token: &Secret,
+) -> Result<Tokens, OidcError> {
+    let fields = [
+        ("grant_type", "refresh_token"),
+        ("refresh_token", token.reveal()),
+    ];
+    let request = token_request(client, provider, registration, &fields);
+    let (status, bytes) = fetch(request).await?;
+    if status.is_success() {
+        return read_tokens(&bytes);
+    }
+    let response = serde_json::from_slice::<ErrorResponse>(&bytes);
+    let code = response.map(|response| response.error).unwrap_or_default();
+    Err(match REFUSALS.into_iter().find(|known| *known == code) {
+        Some(known) if matches!(status.as_u16(), 400 | 401 | 403) => OidcError::Refused(known),
+        _ => OidcError::Unreachable(format!("token endpoint: {status}, {}", plain_code(&code))),
+    })
+}
+
+fn token_request(
+    client: &Client,
+    provider: &Provider,
+    registration: &ClientRegistration,
+    grant: &[(&str, &str)],
+) -> RequestBuilder {
+    let named_by_header = registration.secret.is_some() && !provider.secret_in_body;
+    let mut fields: Vec<(&str, &str)> = grant.to_vec();
     if !named_by_header {
         fields.push(("client_id", &registration.client_id));
         let secret = registration.secret.as_ref().map(Secret::reveal);
@@ -216,19 +279,18 @@ pub async fn redeem(
     if named_by_header && let Some(secret) = &registration.secret {
         request = request.header(AUTHORIZATION, basic(&registration.client_id, secret));
     }
-    let (status, bytes) = fetch(request).await?;
-    if !status.is_success() {
-        let refused = serde_json::from_slice::<ErrorResponse>(&bytes);
-        return Err(match refused {
-            Ok(refused) => OidcError::Code(plain_code(&refused.error)),
-            Err(_) => OidcError::Unreachable(format!("token endpoint: {status}")),
-        });
-    }
-    let granted: TokenResponse =
-        serde_json::from_slice(&bytes).map_err(|_| OidcError::Malformed)?;
+    request
+}
+
+fn read_tokens(bytes: &[u8]) -> Result<Tokens, OidcError> {
+    let granted: TokenResponse = serde_json::from_slice(bytes).map_err(|_| OidcError::Malformed)?;
+    let secret = |text: Option<String>| text.filter(|text| !text.is_empty()).map(Secret::new);
+    let seconds = granted.expires_in.as_ref().and_then(Value::as_u64);
     Ok(Tokens {
-        id_token: Secret::new(granted.id_token.ok_or(OidcError::Malformed)?),
-        access_token: granted.access_token.map(Secret::new),
+        id_token: secret(granted.id_token),
+        access_token: secret(granted.access_token),
+        refresh_token: secret(granted.refresh_token),
+        life: seconds.map(Duration::from_secs),
     })
 }
 

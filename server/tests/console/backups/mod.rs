@@ -195,6 +195,34 @@ async fn three_documented_commands_replace_lost_machine() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_an_encrypted_backup_has_the_secrets_key() {
+    let elsewhere = Elsewhere::new();
+    let site = Site::new("");
+    drop(site.start("").await);
+    let key_of = |site: &Site| fs::read(site.data().join("secrets.key")).ok();
+    let key = key_of(&site);
+    assert!(key.is_some());
+    let back_up = format!(
+        "quorate backup --out plain\nquorate backup --out secret --encrypt-to {}\n\
+         quorate audit key list > keys.txt",
+        elsewhere.recipient
+    );
+    elsewhere.expect(0, &site, &back_up);
+    let new = Site::new("");
+    for (arguments, has_key) in [
+        ("plain", false),
+        ("secret --identity backup.key", true),
+        // The key of the installation stays.
+        ("plain", true),
+    ] {
+        let restore = format!("quorate restore {arguments} --key keys.txt");
+        elsewhere.expect(0, &new, &restore);
+        assert_eq!(key_of(&new).is_some(), has_key, "{arguments}");
+    }
+    assert!(key_of(&new) == key);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn refused_restore_leaves_installation_alone() {
     let elsewhere = Elsewhere::new();
     let site = Site::new(&elsewhere.storage());

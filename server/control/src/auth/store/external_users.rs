@@ -1,51 +1,135 @@
-//! Groups of users who sign in through an external provider, as of their last sign-in.
+//! Users whom a sign-on proxy or an OpenID provider has reported, and which of them are disabled.
 
-use quorate_database::{query, query_as};
+use quorate_database::{FromRow, SqlRow, query, query_as};
 use quorate_model::Timestamp;
 
-use crate::{Database, Json, Result};
+use crate::{
+    ControlError, Database, Json, Result,
+    base::database::{json, time},
+    secrets,
+};
 
-/// Precision of the last-seen time in milliseconds, so that not every request causes a write.
-const SEEN_PRECISION_MS: u64 = 24 * 60 * 60 * 1_000;
+/// Limits what a user who keeps changing their name can add.
+const MAX_NAMES: usize = 32;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct StoredUser {
+    /// See [`Operator::key`](crate::Operator::key).
+    pub(crate) key: String,
+    /// Email addresses and names in addition to the subject. The first one is displayed.
+    pub(crate) names: Vec<String>,
+    /// Sorted.
+    pub(crate) groups: Vec<String>,
+    /// The last request through the proxy, or the last sign-in at the provider.
+    pub(crate) seen_at: Timestamp,
+    /// Whether the provider has refused a renewal since then.
+    pub(crate) is_refused: bool,
+}
+
+impl StoredUser {
+    pub(crate) fn subject_and_issuer(&self) -> (&str, &str) {
+        self.key.split_once('\n').unwrap_or((self.key.as_str(), ""))
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        let (subject, _) = self.subject_and_issuer();
+        self.names.first().map_or(subject, String::as_str)
+    }
+
+    /// Whether `written` is the subject or one of the names, in upper or lower case.
+    pub(crate) fn is_known_as(&self, written: &str) -> bool {
+        let written = written.trim().to_lowercase();
+        let (subject, _) = self.subject_and_issuer();
+        let mut names = self.names.iter().map(String::as_str).chain([subject]);
+        names.any(|name| name.to_lowercase() == written)
+    }
+
+    /// Earlier names stay, so that a user cannot escape `denied_users` with a new one.
+    pub(crate) fn add_names(&mut self, reported: &[String]) {
+        let mut names: Vec<String> = Vec::new();
+        for name in reported.iter().chain(&self.names) {
+            if name != self.subject_and_issuer().0 && !names.contains(name) {
+                names.push(name.clone());
+            }
+        }
+        if names.len() > self.names.len() {
+            // The oldest ones are last, and stay.
+            let excess = names.len().saturating_sub(MAX_NAMES);
+            let reported = reported.len().min(names.len() - excess);
+            names.drain(reported..reported + excess);
+            self.names = names;
+        }
+    }
+
+    pub(crate) fn set_groups(&mut self, groups: &[String]) {
+        self.groups = groups.to_vec();
+        self.groups.sort();
+    }
+}
+
+impl FromRow for StoredUser {
+    fn from_row(row: &SqlRow) -> sqlx::Result<Self> {
+        // Names have no control characters.
+        let names: String = row.get("known_as")?;
+        Ok(Self {
+            key: row.get("person")?,
+            names: names.lines().map(str::to_owned).collect(),
+            groups: json(row, "member_of")?,
+            seen_at: time(row, "seen_at")?,
+            is_refused: row.get("refused")?,
+        })
+    }
+}
+
+/// Stands for a user in `disabled_users` and in audit entries, where an erasure could not remove a name.
+pub(crate) fn user_hash(key: &str) -> String {
+    secrets::digest(key)
+}
 
 #[derive(Clone)]
 pub(crate) struct ExternalUserTable(pub(crate) Database);
 
 impl ExternalUserTable {
     /// `None` for a user who never signed in.
-    pub(crate) async fn groups(&self, person: &str) -> Result<Option<Vec<String>>> {
-        Ok(self
-            .groups_and_time("reading the groups of a user", person)
-            .await?
-            .map(|(groups, _)| groups))
+    pub(crate) async fn by_key(&self, key: &str) -> Result<Option<StoredUser>> {
+        let user = query_as("SELECT * FROM external_users WHERE person = ?").bind(key);
+        self.0.row("reading an external user", user).await
     }
 
-    /// Writes only what changed.
-    pub(crate) async fn set_groups(
-        &self,
-        person: &str,
-        groups: &[String],
-        now: Timestamp,
-    ) -> Result<()> {
-        let doing = "saving the groups of a user";
-        let mut groups = groups.to_vec();
-        groups.sort();
-        let known = self.groups_and_time(doing, person).await?;
-        if known.is_some_and(|(known, at)| known == groups && now.since(at) < SEEN_PRECISION_MS) {
-            return Ok(());
-        }
+    pub(crate) async fn list(&self) -> Result<Vec<StoredUser>> {
+        let users = query_as("SELECT * FROM external_users ORDER BY known_as, person");
+        self.0.rows("listing external users", users).await
+    }
+
+    pub(crate) async fn save(&self, user: &StoredUser) -> Result<()> {
         let upsert = query(
-            "INSERT INTO external_users (person, member_of, seen_at) VALUES (?, ?, ?)
+            "INSERT INTO external_users (person, known_as, member_of, seen_at, refused)
+             VALUES (?, ?, ?, ?, ?)
              ON CONFLICT (person) DO UPDATE
-             SET member_of = excluded.member_of, seen_at = excluded.seen_at",
+             SET known_as = excluded.known_as, member_of = excluded.member_of,
+                 seen_at = excluded.seen_at, refused = excluded.refused",
         )
-        .bind(person)
-        .bind(Json(&groups))
-        .bind(now.unix_ms());
-        self.0.execute(doing, upsert).await
+        .bind(&user.key)
+        .bind(user.names.join("\n"))
+        .bind(Json(&user.groups))
+        .bind(user.seen_at.unix_ms())
+        .bind(user.is_refused);
+        self.0.execute("saving an external user", upsert).await
     }
 
-    /// Deletes users who were last seen before this time.
+    /// Saves the names and groups, unless the user has visited since they were read.
+    pub(crate) async fn save_claims(&self, user: &StoredUser) -> Result<()> {
+        let update = query(
+            "UPDATE external_users SET known_as = ?, member_of = ? WHERE person = ? AND seen_at = ?",
+        )
+        .bind(user.names.join("\n"))
+        .bind(Json(&user.groups))
+        .bind(&user.key)
+        .bind(user.seen_at.unix_ms());
+        self.0.execute("saving the groups of a user", update).await
+    }
+
+    /// Deletes users who were last seen before this time. Those who are disabled stay so.
     pub(crate) async fn delete_inactive(&self, before: Timestamp) -> Result<()> {
         let delete = query("DELETE FROM external_users WHERE seen_at < ?").bind(before.unix_ms());
         self.0
@@ -53,14 +137,64 @@ impl ExternalUserTable {
             .await
     }
 
-    async fn groups_and_time(
-        &self,
-        doing: &'static str,
-        person: &str,
-    ) -> Result<Option<(Vec<String>, Timestamp)>> {
-        let row =
-            query_as("SELECT member_of, seen_at FROM external_users WHERE person = ?").bind(person);
-        let found = self.0.row(doing, row).await?;
-        Ok(found.map(|(Json(groups), at)| (groups, Timestamp::from_unix_ms(at))))
+    pub(crate) async fn is_disabled(&self, key: &str) -> Result<bool> {
+        let found = query_as::<(String,)>("SELECT hash FROM disabled_users WHERE hash = ?");
+        let found = found.bind(user_hash(key));
+        let found = self.0.row("reading disabled users", found).await?;
+        Ok(found.is_some())
+    }
+
+    /// Also ends the user's sessions and logins.
+    pub(crate) async fn disable(&self, key: &str) -> Result<()> {
+        let write = async {
+            let mut transaction = self.0.begin().await?;
+            query("INSERT INTO disabled_users (hash) VALUES (?) ON CONFLICT DO NOTHING")
+                .bind(user_hash(key))
+                .execute(&mut *transaction)
+                .await?;
+            query("DELETE FROM sessions WHERE account = ?")
+                .bind(key)
+                .execute(&mut *transaction)
+                .await?;
+            transaction.commit().await
+        };
+        write
+            .await
+            .map_err(ControlError::store("disabling an external user"))
+    }
+
+    /// Repeats from the audit log that a user was disabled. False if the store knows that.
+    pub(crate) async fn restore_disabled(&self, hash: &str) -> Result<bool> {
+        let insert = query("INSERT INTO disabled_users (hash) VALUES (?) ON CONFLICT DO NOTHING");
+        self.0
+            .changes_row("disabling an external user", insert.bind(hash))
+            .await
+    }
+
+    pub(crate) async fn enable(&self, key: &str) -> Result<()> {
+        let delete = query("DELETE FROM disabled_users WHERE hash = ?").bind(user_hash(key));
+        self.0.execute("enabling an external user", delete).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn user_keeps_the_first_name_through_any_number_of_new_ones() {
+        let mut user = StoredUser {
+            key: "4711\nhttps://id".to_owned(),
+            ..StoredUser::default()
+        };
+        user.add_names(&["4711".to_owned()]);
+        assert_eq!((user.name(), user.names.len()), ("4711", 0));
+        user.add_names(&["Ольга@example.com".to_owned()]);
+        for number in 0..100 {
+            user.add_names(&[format!("name-{number}")]);
+        }
+        assert_eq!((user.name(), user.names.len()), ("name-99", MAX_NAMES));
+        assert!(user.is_known_as(" ольга@Example.com") && user.is_known_as("4711"));
+        assert!(!user.is_known_as("example.com") && !user.is_known_as(""));
     }
 }
