@@ -200,7 +200,7 @@ pub fn seeds_outdated(addresses: &[String]) -> Statement {
         .collect();
     say(
         "No seed leads to a member any more. Quorate finds the cluster only by the addresses that it has saved.",
-        format!(
+        &format!(
             "Set seeds = [{}] for this cluster, and reload Quorate.",
             quoted.join(", ")
         ),
