@@ -206,13 +206,6 @@ pub(super) struct LegacySession {
     pub auth_queries: Option<Vec<Value>>,
 }
 
-/// `database/snapshot`
-#[derive(Clone, Debug, Deserialize)]
-pub(super) struct SnapshotMade {
-    #[serde(deserialize_with = "identifier")]
-    pub path: String,
-}
-
 /// `database/data-integrity-results`
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]

@@ -6,13 +6,13 @@ use std::time::Instant;
 
 use http::Method;
 use quorate_driver_api::{Applied, Exchange, Receipt, SnapshotReceipt};
-use quorate_model::{Action, MemberId, Role, Step};
+use quorate_model::{Action, DAY_MS, MemberId, Role, Step};
 use serde_json::{Value, json};
 use url::Url;
 
 use super::{
     Openziti,
-    answers::{DataEnvelope, ErrorBody, MemberRow, SnapshotMade, host_of},
+    answers::{ErrorBody, MemberRow, host_of},
     identity::Identity,
     memory::RoleChange,
     probe::{ControllerError, fabric},
@@ -25,9 +25,11 @@ use crate::{
     http::Reply,
 };
 
-/// The path of a snapshot: next to the database. The controller fills in the placeholders, so that
-/// users cannot choose a path on its disk.
-const SNAPSHOT: &str = "__DB_DIR__/__DB_FILE__-quorate-__DATE__-__TIME__-index-__RAFT_INDEX__";
+/// The path of a snapshot without its number: next to the database. The controller fills in the
+/// placeholders, so that users cannot choose a path on its disk.
+const SNAPSHOT: &str = "__DB_DIR__/__DB_FILE__-quorate-";
+/// No API deletes a snapshot, but a controller overwrites a file that exists. So this many names take turns.
+const SNAPSHOT_NAMES: u64 = 3;
 
 /// A request to the fabric API.
 pub(super) struct Request {
@@ -256,9 +258,13 @@ impl Openziti {
 
     /// Older controllers have only the second call, without a path.
     async fn snapshot(&self, leader: &Url, step: &Step) -> Result<Applied, Applied> {
+        // Starting at the day keeps a Quorate that restarts daily from always taking the same name.
+        let today = quorate_clock::now().unix_ms().unsigned_abs() / DAY_MS;
+        let turn = self.cluster.state().memory.snapshot_turn.unwrap_or(today);
+        let path = format!("{SNAPSHOT}{}", turn % SNAPSHOT_NAMES + 1);
         let request = Request {
             path: "database/snapshot",
-            body: Some(json!({ "path": SNAPSHOT })),
+            body: Some(json!({ "path": path })),
         };
         let (mut exchange, mut reply) = self.send(leader, &request).await?;
         if reply.status == 404 {
@@ -271,8 +277,8 @@ impl Openziti {
         if let Some(applied) = interpret_reply(&exchange, &reply) {
             return Err(applied);
         }
-        let made: Option<DataEnvelope<SnapshotMade>> = reply.json().ok();
-        let index = made.and_then(|made| index_in(&made.data.path));
+        // A failure may have damaged its file. Repeating that name keeps the other copies.
+        self.cluster.state().memory.snapshot_turn = Some(turn + 1);
         let member = step
             .leader
             .clone()
@@ -280,7 +286,6 @@ impl Openziti {
         Ok(Applied::Accepted(Receipt {
             exchange,
             snapshot: Some(Box::new(SnapshotReceipt {
-                index,
                 member: member.map(|member| member.0),
                 ..SnapshotReceipt::default()
             })),
@@ -336,9 +341,6 @@ fn find_member<'a>(
     })
 }
 
-/// Precedes the log index in the path of a snapshot.
-pub(super) const INDEX_MARK: &str = "-index-";
-
 /// The result of a failed change; `None` for success.
 pub(super) fn interpret_reply(exchange: &Exchange, reply: &Reply) -> Option<Applied> {
     if (200..300).contains(&reply.status) {
@@ -389,12 +391,6 @@ fn refusal(status: u16, code: &str, message: &str) -> Option<&'static str> {
         (400..=499, _) => Some("refused-by-backend"),
         _ => None,
     }
-}
-
-/// The log index in the name of a snapshot.
-pub(super) fn index_in(path: &str) -> Option<u64> {
-    let (_, rest) = path.rsplit_once(INDEX_MARK)?;
-    rest.parse().ok()
 }
 
 /// For a refusal after reading the member list only.
@@ -473,12 +469,5 @@ mod tests {
                 "{status} {code} {message}"
             );
         }
-    }
-
-    #[test]
-    fn reads_log_index_from_snapshot_name() {
-        let path = "/var/lib/ziti/ctrl.db-quorate-20261121-151900-index-4711";
-        assert_eq!(index_in(path), Some(4711));
-        assert_eq!(index_in("/var/lib/ziti/ctrl.db-20261121"), None);
     }
 }

@@ -45,6 +45,8 @@ pub(crate) struct Memory {
     pub(super) integrity_at: Option<Instant>,
     /// Why that result could not be read the last time.
     pub(super) integrity_error: Option<Note>,
+    /// Selects the name of the next snapshot; `None` before the first one.
+    pub(super) snapshot_turn: Option<u64>,
 }
 
 /// OpenZiti changes a role by removing the member and adding it again. In between it does not

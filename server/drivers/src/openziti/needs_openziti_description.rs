@@ -6,9 +6,7 @@
 use quorate_test_support::openziti::description::Description;
 use serde::de::DeserializeOwned;
 
-use super::answers::{
-    ErrorBody, InspectedValue, Integrity, IntegrityResult, MemberRow, SnapshotMade,
-};
+use super::answers::{ErrorBody, InspectedValue, Integrity, IntegrityResult, MemberRow};
 
 /// Parses a sample value from the description in which every field differs from its default.
 fn read<T: DeserializeOwned>(description: &Description, name: &str) -> T {
@@ -34,8 +32,6 @@ fn fields_match_the_api_description() {
     assert_eq!(row, reported);
     let value: InspectedValue = read(&description, "inspectResponseValue");
     assert_eq!((value.app_id, value.name), (text(), text()));
-    let made: SnapshotMade = read(&description, "databaseSnapshotCreateDetails");
-    assert_eq!(made.path, "sample");
     let integrity: Integrity = read(&description, "dataIntegrityCheckDetails");
     let reported = Integrity {
         in_progress: true,

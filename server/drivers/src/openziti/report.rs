@@ -218,7 +218,7 @@ fn note(verb: Verb, leader: Option<&NodeResponse>) -> Option<String> {
             (!sentences.is_empty()).then(|| sentences.join(" "))
         }
         Verb::Snapshot => Some(
-            "The snapshot stays on the leader's disk, next to its database. Only one per minute is possible."
+            "The snapshot stays on the leader's disk, next to its database. Three files take turns, so it replaces an earlier one. Only one per minute is possible."
                 .to_owned(),
         ),
         _ => None,

@@ -16,7 +16,6 @@ async fn snapshots_stay_on_controller_and_are_rate_limited() {
     };
     let snapshot = receipt.snapshot.unwrap();
     assert_eq!(snapshot.member.as_deref(), Some("n1"));
-    assert_eq!(snapshot.index, Some(fixture.cluster.log()));
     assert!(
         receipt
             .exchange
@@ -29,6 +28,38 @@ async fn snapshots_stay_on_controller_and_are_rate_limited() {
         panic!("{again:?}")
     };
     assert_eq!(code, "too-soon");
+}
+
+#[tokio::test]
+async fn snapshots_take_turns_in_three_files() {
+    let mut shape = Shape::default();
+    shape.timings.snapshots = std::time::Duration::from_secs(600);
+    let fixture = Fixture::start(shape).await;
+    let mut paths = Vec::new();
+    for _ in 0..6 {
+        let taken = fixture.apply(Action::Snapshot).await;
+        let Applied::Accepted(receipt) = taken else {
+            panic!("{taken:?}")
+        };
+        let path = receipt.exchange.sent["body"]["path"].as_str().unwrap();
+        paths.push(path.replace("__DB_DIR__/__DB_FILE__", "ctrl.db"));
+        // A refused snapshot takes no turn.
+        let again = fixture.apply(Action::Snapshot).await;
+        assert!(matches!(again, Applied::Refused { .. }), "{again:?}");
+        let mut state = fixture.cluster.simulation.state();
+        state.node_mut("n1").snapshot_at = None;
+    }
+    let mut later = paths.split_off(3);
+    assert_eq!(paths, later);
+    later.sort();
+    assert_eq!(
+        later,
+        [
+            "ctrl.db-quorate-1",
+            "ctrl.db-quorate-2",
+            "ctrl.db-quorate-3"
+        ]
+    );
 }
 
 #[tokio::test]
