@@ -36,7 +36,7 @@ use simulation::Node;
 pub use simulation::{
     OneTimeFault, ProcessState, Server as RaftServer, Simulation, State, Timings,
 };
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 
 /// The options of a cluster. The controllers are `n1`, `n2` …: first voters, then learners, then
 /// controllers that belong to no cluster.
@@ -126,6 +126,7 @@ pub struct StandIn {
     exchanges: Arc<Mutex<Vec<Exchange>>>,
     has_controller_names: bool,
     servers: BTreeMap<String, Server>,
+    control_ports: JoinSet<()>,
     ticking: JoinHandle<()>,
 }
 
@@ -156,6 +157,7 @@ impl StandIn {
             exchanges: Arc::default(),
             has_controller_names: shape.has_controller_names,
             servers: BTreeMap::new(),
+            control_ports: JoinSet::new(),
         };
         for number in 1..=shape.voters + shape.learners + shape.spares {
             let id = format!("n{number}");
@@ -178,9 +180,7 @@ impl StandIn {
     pub async fn add_controller(&mut self, id: &str, version: &str) {
         let listener = Server::listen().await;
         let url = format!("https://{}", listener.local_addr().unwrap());
-        let port = listener.local_addr().unwrap().port();
-        // Nothing listens at this address. The simulated leader uses it only as a name.
-        let address = format!("tls:127.0.0.1:{}", port ^ 1);
+        let address = self.open_control_port(id).await;
         let node = Node::new(id, address, url, version);
         self.simulation.state().nodes.insert(id.to_owned(), node);
         let controller = Controller {
@@ -194,6 +194,17 @@ impl StandIn {
         let routes = routes::routes(controller);
         let server = Server::start(id, self.simulation.clone(), tls, listener, routes);
         self.servers.insert(id.to_owned(), server);
+    }
+
+    /// A control address that shows a certificate with this ID. The simulated leader uses it only
+    /// as a name. A second one for the same ID stands for a clone.
+    pub async fn open_control_port(&mut self, id: &str) -> String {
+        let listener = Server::listen().await;
+        let address = format!("tls:{}", listener.local_addr().unwrap());
+        let tls = self.authority.server(id, true);
+        self.control_ports
+            .spawn(server::show_certificate(listener, tls));
+        address
     }
 
     pub async fn kill(&mut self, id: &str) {

@@ -22,7 +22,7 @@ use crate::{
         outcome::{accepted, interpret_error, not_sent, refused, reply_record},
         polling::leader_of,
     },
-    http::Reply,
+    http::{Reply, origin},
 };
 
 /// The path of a snapshot without its number: next to the database. The controller fills in the
@@ -30,6 +30,9 @@ use crate::{
 const SNAPSHOT: &str = "__DB_DIR__/__DB_FILE__-quorate-";
 /// No API deletes a snapshot, but a controller overwrites a file that exists. So this many names take turns.
 const SNAPSHOT_NAMES: u64 = 3;
+
+/// The name by which ALPN selects the control plane, which may share its port with the APIs.
+const CONTROL_PROTOCOL: &str = "ziti-ctrl";
 
 /// A request to the fabric API.
 pub(super) struct Request {
@@ -110,21 +113,25 @@ impl Openziti {
         address: &str,
         member: Option<&MemberId>,
     ) -> Result<Applied, Applied> {
-        if host_of(address).is_none() || !address.starts_with("tls:") {
+        let url = address
+            .strip_prefix("tls:")
+            .filter(|_| host_of(address).is_some())
+            .and_then(|host_and_port| origin(&format!("https://{host_and_port}")).ok());
+        let Some(url) = url else {
             let text = "The address must be a control address like tls:host:6262.";
             return Err(not_sent("address-malformed", text));
-        }
+        };
         let taken = rows.iter().find(|row| {
             let same_id = member.is_some_and(|id| row.id == id.as_str());
             let same_address = row.address.eq_ignore_ascii_case(address);
-            // Adding a member removes any other controller with the same ID. Controllers that are
-            // only connected are listed too, and may be added.
+            // Controllers that are only connected are listed too, and may be added.
             (same_id && !same_address) || (same_address && (row.voter || !row.connected))
         });
         if let Some(row) = taken {
             let text = format!("{} at {} is already listed.", row.id, row.address);
             return Err(refused(read_exchange(leader), "already-member", text));
         }
+        self.require_unused_id(leader, rows, address, &url).await?;
         let request = Request {
             path: "cluster/add-member",
             body: Some(json!({ "address": address, "isVoter": false })),
@@ -140,6 +147,44 @@ impl Openziti {
         }
         let id = row.map(|row| MemberId::from(row.id.as_str()));
         Ok(accepted(exchange, id))
+    }
+
+    /// The leader takes the ID of a new member from its certificate, and removes the member that has
+    /// the same one. Like the leader, this prefers what an open connection has shown.
+    async fn require_unused_id(
+        &self,
+        leader: &Url,
+        rows: &[MemberRow],
+        address: &str,
+        url: &Url,
+    ) -> Result<(), Applied> {
+        let is_there = |row: &MemberRow| row.address.eq_ignore_ascii_case(address);
+        let id = match rows.iter().find(|row| row.connected && is_there(row)) {
+            Some(row) => Some(MemberId::from(row.id.as_str())),
+            None => {
+                let connections = self.controllers.client.connections();
+                let certificate = connections.certificate_at(url, CONTROL_PROTOCOL).await;
+                let identity = certificate.as_deref().and_then(Identity::of);
+                identity.map(|identity| identity.id)
+            }
+        };
+        let Some(id) = id else {
+            let text = format!(
+                "Quorate cannot read a controller's certificate at {address}, so it may have the ID of a member, which OpenZiti would remove. Nothing was sent. Check that the controller runs, and that Quorate can reach this port."
+            );
+            return Err(refused(read_exchange(leader), "newcomer-unreachable", text));
+        };
+        let displaced = rows
+            .iter()
+            .find(|row| row.id == id.as_str() && !is_there(row));
+        let Some(row) = displaced else {
+            return Ok(());
+        };
+        let text = format!(
+            "The controller at {address} has the ID {}, like the one at {}, which OpenZiti would remove. Nothing was sent. Give the new controller a certificate with its own ID, or remove the other one first.",
+            row.id, row.address
+        );
+        Err(refused(read_exchange(leader), "already-member", text))
     }
 
     async fn change_role(

@@ -200,7 +200,7 @@ pub(super) fn capabilities(leader: Option<&NodeResponse>) -> Vec<Capability> {
 fn note(verb: Verb, leader: Option<&NodeResponse>) -> Option<String> {
     match verb {
         Verb::AddLearner => Some(
-            "Enter the control address that the new controller advertises, tls:host:port. It must be running, trust the same root certificate, and belong to no other cluster."
+            "Enter the control address that the new controller advertises, tls:host:port. It must be running, be reachable from Quorate, trust the same root certificate, and belong to no other cluster."
                 .to_owned(),
         ),
         Verb::Promote | Verb::Transfer => {

@@ -147,6 +147,19 @@ impl Drop for Server {
     }
 }
 
+/// Completes handshakes, and nothing else.
+pub async fn show_certificate(listener: TcpListener, tls: Arc<ServerConfig>) {
+    let acceptor = TlsAcceptor::from(tls);
+    let mut handshakes = JoinSet::new();
+    while let Ok((stream, _)) = listener.accept().await {
+        let acceptor = acceptor.clone();
+        handshakes.spawn(async move {
+            let _ = acceptor.accept(stream).await;
+        });
+        while handshakes.try_join_next().is_some() {}
+    }
+}
+
 /// Waits while the controller is frozen.
 pub async fn wait_while_frozen(simulation: &Simulation, id: &str) {
     while simulation.state().node(id).process_state == ProcessState::Frozen {

@@ -331,6 +331,33 @@ async fn accident_39_poll_resolves_unknown_outcome() {
 }
 
 #[tokio::test]
+async fn never_adds_a_controller_with_the_id_of_a_member() {
+    let mut fixture = Fixture::start(Shape::default()).await;
+    for member in ["n2", "n4"] {
+        let clone = fixture.cluster.open_control_port(member).await;
+        let outcome = fixture.apply(add(clone)).await;
+        let Applied::Refused { code, text, .. } = outcome else {
+            panic!("{outcome:?}")
+        };
+        assert_eq!(code, "already-member");
+        assert!(text.contains(&format!("has the ID {member}")), "{text}");
+    }
+    assert_eq!(fixture.cluster.calls("n1", "add-member"), 0);
+}
+
+#[tokio::test]
+async fn never_adds_a_controller_whose_id_is_unknown() {
+    let fixture = Fixture::start(Shape::default()).await;
+    let closed = format!("tls:127.0.0.1:{}", quorate_test_base::ports::reserve());
+    let outcome = fixture.apply(add(closed)).await;
+    let Applied::Refused { code, .. } = outcome else {
+        panic!("{outcome:?}")
+    };
+    assert_eq!(code, "newcomer-unreachable");
+    assert_eq!(fixture.cluster.calls("n1", "add-member"), 0);
+}
+
+#[tokio::test]
 async fn never_sends_removal_of_unknown_id() {
     let fixture = Fixture::start(Shape::default()).await;
     let outcome = fixture.apply(remove("nobody")).await;

@@ -82,7 +82,9 @@ async fn call_everything(fixture: &mut Fixture) {
     fixture.apply(Action::Snapshot).await;
     fixture.apply(Action::CheckIntegrity).await;
     fixture.apply(add(new_member)).await;
-    fixture.apply(add("tls:127.0.0.1:1".to_owned())).await;
+    // Quorate reaches this one, and the leader does not.
+    let unreachable = fixture.cluster.open_control_port("n9").await;
+    fixture.apply(add(unreachable)).await;
     fixture
         .observe_until("n5 is there", |observation| {
             role(observation, "n5").is_some()
