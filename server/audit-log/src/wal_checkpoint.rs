@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_database::{Connection, query_as, query_scalar, sqlite};
+use quorate_database::{Connection, Reserve, query_as, query_scalar, sqlite};
 use tokio::{sync::watch, time::Instant};
 
 use super::{AUDIT_FILE, shared::Shared};
@@ -132,7 +132,9 @@ async fn round(
             break;
         }
     }
-    truncate_dirty_wal(&mut connection, shared).await?;
+    let truncated = truncate_dirty_wal(&mut connection, shared).await;
+    Reserve::hold_for(file);
+    truncated?;
     Ok(connection)
 }
 

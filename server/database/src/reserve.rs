@@ -3,11 +3,14 @@
 //!
 //! The reserve is a file in the data directory. While the file is missing, the reserve is in use:
 //! the server and commands agree on that without any communication.
+//!
+//! A program that goes on writing takes that space as soon as it is released. So each SQLite database also
+//! has space that is never released: see [`Reserve::hold_for`].
 
 use std::{
     fs::{File, OpenOptions},
     io::Write as _,
-    os::unix::fs::OpenOptionsExt as _,
+    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
 };
 
@@ -21,6 +24,8 @@ const FILE: &str = "disk-reserve";
 const NEEDED: u64 = 1024 * 1024;
 /// Additional free space that a new reserve needs, so that it is not released again immediately.
 const MARGIN: u64 = 8 * 1024 * 1024;
+/// For each database. SQLite checkpoints a WAL at 4 MB. Above 16 MB, its index would need new space.
+const WAL_BYTES: u64 = 8 * 1024 * 1024;
 
 /// The reserve of one data directory.
 pub struct Reserve {
@@ -61,6 +66,21 @@ impl Reserve {
         }
     }
 
+    /// Allocates space behind the end of the write-ahead log (WAL) of an open SQLite database. No other program
+    /// can take it, and a commit needs nothing else: while the database cannot grow, its pages stay in the WAL.
+    ///
+    /// Call this regularly, because SQLite frees the space when it truncates or deletes the WAL.
+    pub fn hold_for(database: &Path) {
+        let mut wal = database.as_os_str().to_owned();
+        wal.push("-wal");
+        let wal = PathBuf::from(wal);
+        let is_small = std::fs::symlink_metadata(&wal)
+            .is_ok_and(|file| file.is_file() && file.blocks().saturating_mul(512) < WAL_BYTES);
+        if is_small && let Err(error) = allocate_behind_end(&wal) {
+            tracing::debug!(%error, "cannot reserve space for a write-ahead log");
+        }
+    }
+
     /// Creates the reserve again once there is room.
     pub fn restore(&self) {
         let roomy = free_bytes(&self.directory).is_ok_and(|free| free >= Self::wanted());
@@ -91,6 +111,18 @@ impl Reserve {
         }
         filled
     }
+}
+
+/// Closing a file releases the locks of this process on it, but SQLite locks only the database and its index.
+#[cfg(target_os = "linux")]
+fn allocate_behind_end(wal: &Path) -> std::io::Result<()> {
+    let file = OpenOptions::new().write(true).open(wal)?;
+    Ok(fallocate(&file, FallocateFlags::KEEP_SIZE, 0, WAL_BYTES)?)
+}
+
+#[cfg(not(target_os = "linux"))]
+fn allocate_behind_end(_wal: &Path) -> std::io::Result<()> {
+    Err(std::io::ErrorKind::Unsupported.into())
 }
 
 /// For file systems that cannot allocate without writing.

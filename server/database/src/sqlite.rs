@@ -50,14 +50,17 @@ pub async fn connect(options: &SqliteConnectOptions) -> sqlx::Result<Connection>
     Ok(Connection::new(Link::Sqlite(options.connect().await?)))
 }
 
-/// One connection that writes. Before each write, it releases `reserve` if the disk is full.
+/// One connection that writes. Before each write, it releases `reserve` if the disk is full, and holds space
+/// for later writes.
 ///
 /// # Errors
 /// An error of the database.
 pub async fn writer(file: &Path, reserve: Arc<Reserve>) -> sqlx::Result<Pool> {
     let one = SqlitePoolOptions::new().max_connections(1);
+    let database = file.to_owned();
     let one = one.before_acquire(move |_, _| {
         reserve.release_if_full();
+        Reserve::hold_for(&database);
         Box::pin(async { Ok(true) })
     });
     pool(one, options(file)).await
@@ -81,6 +84,8 @@ pub async fn readers(
 }
 
 async fn pool(pool: SqlitePoolOptions, options: SqliteConnectOptions) -> sqlx::Result<Pool> {
+    // The last connection that closes deletes the WAL and its index. On a full disk, they could not return.
+    let pool = pool.idle_timeout(None).max_lifetime(None);
     Ok(Pool::new(PoolSource::Sqlite(
         pool.connect_with(options).await?,
     )))

@@ -473,7 +473,7 @@ pub static DISK_RESERVE: Limit = Limit::new(
     16 * 1024 * 1024,
     "bytes",
     None,
-    "Only sign-ins, emergency access, deletions, and stopping plans or policies can use this reserve. Changes are rejected until there is free space.",
+    "Only sign-ins, emergency access, deletions, and stopping plans or policies can use this reserve. Changes are rejected until there is free space. Each SQLite database holds another 8 MiB, which other programs cannot take.",
 );
 
 /// Every limit, in the order of the docs.

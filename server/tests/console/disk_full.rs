@@ -2,6 +2,7 @@
 
 use std::{
     io::Write as _,
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     process::Command,
 };
@@ -29,10 +30,11 @@ impl SmallDisk {
         Self(at.to_owned())
     }
 
-    /// Fills the disk as an endless file would.
+    /// Fills the disk as an endless file would. Each further call takes what has become free.
     fn fill(&self) -> PathBuf {
         let path = self.0.join("filling");
-        let mut file = std::fs::File::create(&path).unwrap();
+        let mut options = std::fs::OpenOptions::new();
+        let mut file = options.create(true).append(true).open(&path).unwrap();
         for length in [1 << 20, 1 << 12, 1] {
             while file.write_all(&vec![1_u8; length]).is_ok() {}
         }
@@ -95,6 +97,45 @@ mod needs_root {
         until_state(&ctl, "cancelled").await;
         assert_eq!(ctl.json("policy show sim").await["state"], "paused");
         assert!(console.cluster.sent().is_empty());
+        console.stop().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn emergency_access_survives_a_program_that_goes_on_writing() {
+        let mount_point = tempfile::tempdir().unwrap();
+        let disk = SmallDisk::mount(&mount_point.path().join("disk"));
+        let data = disk.0.join("data");
+        let console = Running::with(|settings| settings.data_dir.clone_from(&data)).await;
+        console.account("admin", AccessRole::Admin).await;
+        wait::until("both logs hold their space", wait::DEFAULT, async || {
+            ["quorate.db-wal", "quorate-audit.db-wal"]
+                .iter()
+                .all(|name| {
+                    let file = std::fs::metadata(data.join(name));
+                    file.is_ok_and(|file| file.blocks() * 512 >= 8 * 1024 * 1024)
+                })
+        })
+        .await;
+        // The other program gets all of the released reserve.
+        disk.fill();
+        let _may_be_released = std::fs::remove_file(data.join("disk-reserve"));
+
+        let actor = console.control.access.command_line_operator();
+        let source = Source::default();
+        for _ in 0..10 {
+            disk.fill();
+            let session = sign_in(&console, "admin").await;
+            let page = console.get("/").header("cookie", &session).send().await;
+            assert_eq!(page.unwrap().status(), 200);
+        }
+        disk.fill();
+        let emergency = &console.control.sign_in;
+        let link = emergency.break_glass_link(&actor, "disk full").await;
+        let link = link.unwrap();
+        let filling = disk.fill();
+        let entered = emergency.by_break_glass(&link, &source).await;
+        assert!(entered.is_ok(), "{entered:?}");
+        std::fs::remove_file(filling).unwrap();
         console.stop().await;
     }
 
