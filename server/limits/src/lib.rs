@@ -15,7 +15,7 @@ mod table;
 
 pub use archive::{ArchiveFile, BoundedArchive, check_expansion};
 pub use open_files::OpenFiles;
-pub use reading::{read_file, read_text};
+pub use reading::{check_encryption_header, read_file, read_text};
 pub use slots::{Full, Slot, Slots};
 pub use table::*;
 

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use crate::{FILE_BYTES, Limit};
+use crate::{ENCRYPTION_HEADER_BYTES, FILE_BYTES, Limit};
 
 /// The content of a small file.
 ///
@@ -23,6 +23,27 @@ pub fn read_file(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
 /// Also `InvalidData` if it is not UTF-8.
 pub fn read_text(path: impl AsRef<Path>) -> io::Result<String> {
     FILE_BYTES.read_text(File::open(path)?)
+}
+
+/// Call this before `age` gets a file: it reads a header of any length into memory, and parses it again after each
+/// line. `head` is the file up to [`ENCRYPTION_HEADER_BYTES`].
+///
+/// # Errors
+/// `InvalidData` unless the header ends within `head`.
+pub fn check_encryption_header(head: &[u8]) -> io::Result<()> {
+    /// The version, two lines for each recipient, and the MAC.
+    const MAX_LINES: usize = 512;
+    /// `--- `, 43 characters and the line end.
+    const MAC_LINE_BYTES: usize = 48;
+    let mut lines = head.split_inclusive(|byte| *byte == b'\n').take(MAX_LINES);
+    if lines.any(|line| line.starts_with(b"--- ") && line.len() == MAC_LINE_BYTES) {
+        return Ok(());
+    }
+    let text = format!(
+        "its header is truncated, or {}",
+        ENCRYPTION_HEADER_BYTES.exceeded()
+    );
+    Err(io::Error::new(io::ErrorKind::InvalidData, text))
 }
 
 impl Limit {

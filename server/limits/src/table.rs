@@ -277,6 +277,24 @@ pub static SERVICE_RESPONSE_BYTES: Limit = Limit::new(
     "The request fails.",
 );
 
+/// Any response of an object storage, or of the service with its credentials. Objects are read in parts of 8 MiB.
+pub static STORAGE_RESPONSE_BYTES: Limit = Limit::new(
+    "storage-response-bytes",
+    16 * 1024 * 1024,
+    "bytes per response of a storage",
+    None,
+    "The request fails. Objects are read in parts: a snapshot up to the size in its manifest, and a backup only if it fits on the disk.",
+);
+
+/// All pages of one list together. An object counts about 300 bytes.
+pub static STORAGE_LIST_BYTES: Limit = Limit::new(
+    "storage-list-bytes",
+    128 * 1024 * 1024,
+    "bytes per list of objects in a storage",
+    None,
+    "The list fails. This takes about 400,000 objects.",
+);
+
 /// Discovery documents, tokens and keys.
 pub static PROVIDER_RESPONSE_BYTES: Limit = Limit::new(
     "provider-response-bytes",
@@ -511,6 +529,8 @@ pub static ALL: &[&Limit] = &[
     &AUDIT_LINE_BYTES,
     &BUNDLE_LIST_BYTES,
     &SERVICE_RESPONSE_BYTES,
+    &STORAGE_RESPONSE_BYTES,
+    &STORAGE_LIST_BYTES,
     &PROVIDER_RESPONSE_BYTES,
     &API_RESPONSE_BYTES,
     &WAITING_APPROVALS,

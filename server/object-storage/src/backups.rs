@@ -71,14 +71,23 @@ impl Storage {
     }
 
     /// # Errors
-    /// Those of [`Self::download`].
+    /// `File` if the backup does not fit on the disk of `target`, or those of [`Self::download`].
     pub async fn fetch_backup(
         &self,
         name: &BackupName,
         target: std::fs::File,
     ) -> Result<(), StorageError> {
-        let (path, mut target) = (name.path(), File::from_std(target));
-        self.download(&path, &mut target, |_| {}).await?;
+        let path = name.path();
+        // A backup has no manifest outside itself, so only the disk limits its size.
+        let bytes = self.size(&path).await?;
+        let disk = rustix::fs::fstatvfs(&target);
+        if disk.is_ok_and(|disk| disk.f_bfree.saturating_mul(disk.f_frsize) < bytes) {
+            let why = format!("its {bytes} bytes do not fit on the disk");
+            let full = std::io::Error::new(std::io::ErrorKind::StorageFull, why);
+            return Err(StorageError::file(Path::new(&path))(full));
+        }
+        let mut target = File::from_std(target);
+        self.download(&path, bytes, &mut target, |_| {}).await?;
         let flushed = target.flush().await;
         flushed.map_err(StorageError::file(Path::new(&path)))
     }

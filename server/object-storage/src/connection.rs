@@ -7,13 +7,19 @@ use std::{
     time::Duration,
 };
 
+use async_trait::async_trait;
+use http_body_util::{BodyExt as _, Limited};
 use object_store::{
     ClientConfigKey, ClientOptions, ObjectStore, ObjectStoreScheme, RetryConfig,
     aws::{AmazonS3Builder, Checksum},
     azure::MicrosoftAzureBuilder,
-    client::{HttpClient, HttpConnector},
+    client::{
+        HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
+        HttpResponseBody, HttpService,
+    },
     gcp::GoogleCloudStorageBuilder,
 };
+use quorate_limits::STORAGE_RESPONSE_BYTES;
 use quorate_model::ClusterSelector;
 use quorate_net::{TlsSettings, client_builder};
 use url::Url;
@@ -183,7 +189,8 @@ impl HttpConnector for Connector {
                 .https_only(allows_http.as_deref() != Some("true"))
                 .connect_timeout(CONNECT_TIMEOUT)
                 .timeout(REQUEST_TIMEOUT);
-            Ok(HttpClient::new(builder.build()?))
+            let client = HttpClient::new(builder.build()?);
+            Ok(HttpClient::new(BoundedClient(client)))
         };
         build().map_err(|source| object_store::Error::Generic {
             store: "HTTP client",
@@ -192,8 +199,78 @@ impl HttpConnector for Connector {
     }
 }
 
+/// Limits each response: `object_store` reads lists, errors and credentials into memory, whatever their size.
+#[derive(Debug)]
+struct BoundedClient(HttpClient);
+
+#[async_trait]
+impl HttpService for BoundedClient {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        Ok(self.0.execute(request).await?.map(bounded))
+    }
+}
+
+fn bounded(body: HttpResponseBody) -> HttpResponseBody {
+    let body = Limited::new(body, STORAGE_RESPONSE_BYTES.most_usize());
+    HttpResponseBody::new(body.map_err(body_error))
+}
+
+/// The only error that `Limited` adds to those of the body is its limit.
+fn body_error(error: Box<dyn std::error::Error + Send + Sync>) -> HttpError {
+    match error.downcast::<HttpError>() {
+        Ok(error) => *error,
+        Err(_) => HttpError::new(HttpErrorKind::Decode, STORAGE_RESPONSE_BYTES.exceeded()),
+    }
+}
+
 /// The content of a file without surrounding whitespace.
 fn text(file: &Path) -> Result<String, StorageError> {
     let text = quorate_limits::read_text(file).map_err(StorageError::file(file))?;
     Ok(text.trim().to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use tokio::{
+        io::{AsyncReadExt as _, AsyncWriteExt as _},
+        net::TcpListener,
+    };
+
+    use super::*;
+
+    /// Answers each request with a body that never ends.
+    async fn respond_endlessly(listener: TcpListener) {
+        let part = vec![b' '; 64 * 1024];
+        while let Ok((mut stream, _)) = listener.accept().await {
+            let mut request = vec![0; 8192];
+            let _length = stream.read(&mut request).await;
+            let mut written = stream.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await;
+            while written.is_ok() {
+                written = stream.write_all(&part).await;
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn endless_list_is_refused() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = format!("http://{}", listener.local_addr().unwrap());
+        tokio::spawn(respond_endlessly(listener));
+        let key = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(key.path(), "key").unwrap();
+        let settings = StorageSettings {
+            name: "endless".to_owned(),
+            url: Url::parse("s3://bucket/prefix").unwrap(),
+            selector: ClusterSelector::all(),
+            endpoint: Some(Url::parse(&endpoint).unwrap()),
+            region: Some("here".to_owned()),
+            access_key_file: Some(key.path().to_owned()),
+            secret_key_file: Some(key.path().to_owned()),
+            ca_file: None,
+        };
+        let error = settings.connect().unwrap().check().await.unwrap_err();
+        assert!(error.to_string().contains("16 MiB"), "{error}");
+    }
 }

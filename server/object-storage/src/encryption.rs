@@ -9,7 +9,7 @@ use std::{
 };
 
 use age::{Decryptor, Encryptor, Identity, IdentityFile, Recipient, pq, x25519};
-use quorate_limits::ENCRYPTION_HEADER_BYTES;
+use quorate_limits::{ENCRYPTION_HEADER_BYTES, check_encryption_header};
 
 use crate::{
     StorageError,
@@ -132,24 +132,11 @@ pub fn decrypt(source: File, identities: &Path, mut target: File) -> Result<Dige
     Ok(reader.digester.finish())
 }
 
-/// `age` reads a header of any length into memory, and parses it again after each line.
 fn require_short_header(source: &File) -> io::Result<()> {
-    /// The version, two lines for each recipient, and the MAC.
-    const MAX_LINES: usize = 512;
-    /// `--- `, 43 characters and the line end.
-    const MAC_LINE_BYTES: usize = 48;
     let mut head = vec![0; ENCRYPTION_HEADER_BYTES.most_usize()];
     let length = source.read_at(&mut head, 0)?;
     head.truncate(length);
-    let mut lines = head.split_inclusive(|byte| *byte == b'\n').take(MAX_LINES);
-    if lines.any(|line| line.starts_with(b"--- ") && line.len() == MAC_LINE_BYTES) {
-        return Ok(());
-    }
-    let text = format!(
-        "its header is truncated, or {}",
-        ENCRYPTION_HEADER_BYTES.exceeded()
-    );
-    Err(io::Error::new(io::ErrorKind::InvalidData, text))
+    check_encryption_header(&head)
 }
 
 fn encryption_error(error: impl std::fmt::Display) -> StorageError {

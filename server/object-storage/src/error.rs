@@ -77,6 +77,11 @@ fn readable(error: &(dyn Error + 'static)) -> String {
         let status = response.get(..3).and_then(|digits| digits.parse().ok());
         return remote::failed_response(status.unwrap_or_default(), response);
     }
+    let is_limit = |cause: &&io::Error| cause.kind() == io::ErrorKind::FileTooLarge;
+    let mut of_io = causes().filter_map(|cause| cause.downcast_ref::<io::Error>());
+    if let Some(limit) = of_io.find(is_limit) {
+        return format!("the response is too large: {limit}");
+    }
     if let Some(http) = causes().find_map(|cause| cause.downcast_ref::<HttpError>()) {
         if METADATA_HOSTS.into_iter().any(|host| text.contains(host)) {
             return "there are no credentials: set the key files, or give this machine a role"

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use futures::TryStreamExt as _;
 use object_store::{ObjectStore, ObjectStoreExt as _, WriteMultipart, path::Path};
+use quorate_limits::STORAGE_LIST_BYTES;
 use tokio::io::{AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use crate::{
@@ -19,6 +20,8 @@ const PART_BYTES: usize = 8 * 1024 * 1024;
 const PIECE_BYTES: usize = 256 * 1024;
 /// Parts that are sent at the same time.
 const PARALLEL_PARTS: usize = 3;
+/// The memory that a listed object takes in addition to its texts.
+const LISTED_OBJECT_BYTES: usize = 128;
 
 /// A connected storage.
 pub struct Storage {
@@ -65,8 +68,10 @@ impl Storage {
             }
         };
         upload.finish().await?;
-        if sent == self.digest(name).await? {
-            return Ok(sent);
+        match self.digest(name, sent.bytes).await {
+            Ok(found) if found == sent => return Ok(sent),
+            Ok(_) | Err(StorageError::Changed(_)) => {}
+            Err(error) => return Err(error),
         }
         self.delete(name).await?;
         let why = "the storage returned other content than was uploaded";
@@ -76,28 +81,42 @@ impl Storage {
     /// Size and SHA-256 of an object, read completely.
     ///
     /// # Errors
-    /// `NotFound`, or errors of the storage.
-    pub async fn digest(&self, name: &str) -> Result<Digest, StorageError> {
-        self.download(name, &mut tokio::io::sink(), |_| {}).await
+    /// `Changed` if it has more than `expected_bytes`, `NotFound`, or errors of the storage.
+    pub async fn digest(&self, name: &str, expected_bytes: u64) -> Result<Digest, StorageError> {
+        self.download(name, expected_bytes, &mut tokio::io::sink(), |_| {})
+            .await
     }
 
-    /// Writes an object to `target`. `on_progress` gets the number of bytes written so far.
+    /// Writes an object to `target`, and never more than `expected_bytes`. `on_progress` gets the number of bytes
+    /// written so far.
     ///
     /// # Errors
-    /// `NotFound`, `File`, or errors of the storage.
+    /// `Changed` if it is larger, `NotFound`, `File`, or errors of the storage.
     pub async fn download(
         &self,
         name: &str,
+        expected_bytes: u64,
         target: &mut (impl AsyncWrite + Unpin),
         on_progress: impl Fn(u64),
     ) -> Result<Digest, StorageError> {
         let object = self.object(name);
         let size = self.store.head(&object).await?.size;
+        let too_large = || {
+            StorageError::Changed(format!(
+                "{name} has changed: it has more than the expected {expected_bytes} bytes"
+            ))
+        };
+        if size > expected_bytes {
+            return Err(too_large());
+        }
         let part = u64::try_from(PART_BYTES).unwrap_or(u64::MAX);
         let (mut digester, mut start) = (Digester::default(), 0);
         while start < size {
             let end = size.min(start + part);
             let content = self.store.get_range(&object, start..end).await?;
+            if u64::try_from(content.len()).unwrap_or(u64::MAX) > end - start {
+                return Err(too_large());
+            }
             digester.update(&content);
             let written = target.write_all(&content).await;
             written.map_err(StorageError::file(std::path::Path::new(name)))?;
@@ -138,7 +157,11 @@ impl Storage {
     /// # Errors
     /// Errors of the storage.
     pub async fn check(&self) -> Result<(), StorageError> {
-        self.store.list_with_delimiter(Some(&self.root)).await?;
+        // The first page is enough, and further ones may never end.
+        let mut objects = self
+            .store
+            .list(Some(&self.object(crate::snapshots::FOLDER)));
+        objects.try_next().await?;
         Ok(())
     }
 
@@ -151,16 +174,24 @@ impl Storage {
         &self,
         folder: &str,
     ) -> Result<BTreeMap<String, String>, StorageError> {
-        let objects = self.store.list(Some(&self.object(folder)));
-        let objects: Vec<_> = objects.try_collect().await?;
-        let versions = objects.iter().filter_map(|object| {
-            let parts = object.location.prefix_match(&self.root)?;
-            let parts: Vec<_> = parts.map(|part| part.as_ref().to_owned()).collect();
+        let mut objects = self.store.list(Some(&self.object(folder)));
+        let (mut versions, mut bytes) = (BTreeMap::new(), 0);
+        while let Some(object) = objects.try_next().await? {
             let tag = object.e_tag.as_deref().unwrap_or_default();
             let version = format!("{} {} {tag}", object.size, object.last_modified);
-            Some((parts.join("/"), version))
-        });
-        Ok(versions.collect())
+            let location: &str = object.location.as_ref();
+            bytes += LISTED_OBJECT_BYTES + location.len() + version.len();
+            if bytes > STORAGE_LIST_BYTES.most_usize() {
+                let limit = STORAGE_LIST_BYTES.exceeded();
+                let why = format!("the list of {folder} is too long: {limit}");
+                return Err(StorageError::Storage(why));
+            }
+            if let Some(parts) = object.location.prefix_match(&self.root) {
+                let parts: Vec<_> = parts.map(|part| part.as_ref().to_owned()).collect();
+                versions.insert(parts.join("/"), version);
+            }
+        }
+        Ok(versions)
     }
 
     fn object(&self, name: &str) -> Path {

@@ -14,7 +14,7 @@ use crate::{
     encryption::blocking,
 };
 
-const FOLDER: &str = "snapshots";
+pub(crate) const FOLDER: &str = "snapshots";
 pub(crate) const MANIFEST: &str = "json";
 pub(crate) const PLAIN: &str = "snap";
 pub(crate) const ENCRYPTED: &str = "snap.age";
@@ -160,7 +160,8 @@ impl Storage {
     /// # Errors
     /// `Changed`, `NotFound`, or errors of the storage.
     pub async fn verify_object(&self, manifest: &SnapshotManifest) -> Result<(), StorageError> {
-        let found = self.digest(&self.object_of(manifest)).await?;
+        let name = self.object_of(manifest);
+        let found = self.digest(&name, manifest.object().bytes).await?;
         check(manifest.object(), &found, "the stored snapshot")
     }
 
@@ -210,7 +211,8 @@ impl Storage {
         let file = received.reopen().map_err(StorageError::file(out))?;
         let mut file = File::from_std(file);
         let name = self.object_of(manifest);
-        let object = self.download(&name, &mut file, on_progress).await?;
+        let bytes = manifest.object().bytes;
+        let object = self.download(&name, bytes, &mut file, on_progress).await?;
         check(manifest.object(), &object, "the stored snapshot")?;
         file.sync_all().await.map_err(StorageError::file(out))?;
         if let Some(identities) = identities {

@@ -8,12 +8,13 @@ use std::{
 
 use age::{Decryptor, Identity, IdentityFile};
 use clap::Args;
-use futures::{AsyncReadExt as _, Stream, TryStreamExt as _, future::Either, stream};
+use futures::{AsyncBufRead, AsyncReadExt as _, Stream, TryStreamExt as _, future::Either, stream};
 use quorate_api::{
     NoQuery,
     client::ApiClient,
     endpoints::{DownloadSnapshot, GetSnapshot},
 };
+use quorate_limits::{ENCRYPTION_HEADER_BYTES, check_encryption_header};
 use quorate_model::TaskSnapshot;
 use sha2::{Digest as _, Sha256};
 
@@ -125,6 +126,8 @@ pub async fn open(
     let plain = match keys {
         None => Either::Left(received),
         Some(keys) => {
+            let received = with_short_header(received).await;
+            let received = received.map_err(cannot("decrypt the snapshot"))?;
             let decryptor = Decryptor::new_async_buffered(received).await;
             let keys = keys.iter().map(|key| -> &dyn Identity { &**key });
             let decrypted = decryptor.and_then(|decryptor| decryptor.decrypt_async(keys));
@@ -160,6 +163,40 @@ pub async fn open(
     ))
 }
 
+/// All of `encrypted`, once its header has ended within the limit.
+async fn with_short_header<R: AsyncBufRead + Unpin>(
+    mut encrypted: R,
+) -> io::Result<futures::io::Chain<futures::io::Cursor<Vec<u8>>, R>> {
+    let mut head: Vec<u8> = Vec::new();
+    let beginning = (&mut encrypted).take(ENCRYPTION_HEADER_BYTES.most);
+    futures::io::copy_buf(beginning, &mut head).await?;
+    check_encryption_header(&head)?;
+    Ok(futures::io::Cursor::new(head).chain(encrypted))
+}
+
 fn cannot<E: std::fmt::Display>(doing: &str) -> impl Fn(E) -> CtlError {
     move |error| CtlError::Ended(Exit::Failed, format!("cannot {doing}: {error}"))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    #[tokio::test]
+    async fn endless_header_is_refused() {
+        let endless = futures::io::BufReader::new(futures::io::repeat(b'a'));
+        let error = with_short_header(endless).await.err().unwrap();
+        assert!(error.to_string().contains("256 KiB"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn short_header_keeps_the_whole_content() {
+        let file = format!("--- {}\n{}", "a".repeat(43), "b".repeat(300_000));
+        let mut checked = with_short_header(file.as_bytes()).await.unwrap();
+        let mut content = Vec::new();
+        checked.read_to_end(&mut content).await.unwrap();
+        assert!(content == file.as_bytes());
+    }
 }

@@ -8,7 +8,7 @@ use std::{
 };
 
 use flate2::write::GzDecoder;
-use quorate_limits::{SNAPSHOT_BYTES, SNAPSHOT_UNPACKED};
+use quorate_limits::{SNAPSHOT_BYTES, SNAPSHOT_UNPACKED, check_expansion};
 use quorate_model::Note;
 
 use super::{
@@ -96,31 +96,76 @@ async fn test(status: Call, snapshot: Call, role: Call) -> Result<Option<Note>, 
 /// Whether the gzip stream ends with its checksum, which the leader writes last.
 async fn is_complete(snapshot: Call) -> Result<bool, RequestError> {
     let mut stream = snapshot.stream().await?;
-    let mut archive = GzDecoder::new(Discard(SNAPSHOT_UNPACKED.most_usize()));
-    let mut left = SNAPSHOT_BYTES.most_usize();
+    let mut archive = GzDecoder::new(Discard::default());
     while let Some(chunk) = next_chunk(&mut stream).await? {
-        let too_large = RequestError::TooLarge(SNAPSHOT_BYTES.most_usize());
-        left = left.checked_sub(chunk.len()).ok_or(too_large)?;
-        if archive.write_all(&chunk).is_err() {
+        if !unpack(&mut archive, &chunk)? {
             return Ok(false);
         }
     }
     Ok(archive.try_finish().is_ok())
 }
 
-/// Takes this many bytes, and keeps none.
-struct Discard(usize);
+/// Whether `chunk` continues the gzip stream. Too much data is an error, because it shows nothing about the seal.
+fn unpack(archive: &mut GzDecoder<Discard>, chunk: &[u8]) -> Result<bool, RequestError> {
+    archive.get_mut().compressed += u64::try_from(chunk.len()).unwrap_or(0);
+    let too_large = RequestError::TooLarge(SNAPSHOT_BYTES.most_usize());
+    if archive.get_ref().compressed > SNAPSHOT_BYTES.most {
+        return Err(too_large);
+    }
+    match archive.write_all(chunk) {
+        Err(error) if error.kind() == io::ErrorKind::FileTooLarge => Err(too_large),
+        written => Ok(written.is_ok()),
+    }
+}
+
+/// Takes what a snapshot may unpack to, and keeps nothing.
+#[derive(Default)]
+struct Discard {
+    compressed: u64,
+    unpacked: u64,
+}
 
 impl io::Write for Discard {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0 = self
-            .0
-            .checked_sub(bytes.len())
-            .ok_or(io::ErrorKind::FileTooLarge)?;
+        self.unpacked += u64::try_from(bytes.len()).unwrap_or(0);
+        check_expansion(self.compressed, self.unpacked)?;
+        if self.unpacked > SNAPSHOT_UNPACKED.most {
+            return Err(SNAPSHOT_UNPACKED.exceeded());
+        }
         Ok(bytes.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use flate2::{Compression, write::GzEncoder};
+
+    use super::*;
+
+    fn zeros(bytes: usize) -> Vec<u8> {
+        let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
+        gzip.write_all(&vec![0; bytes]).unwrap();
+        gzip.finish().unwrap()
+    }
+
+    #[test]
+    fn gzip_bomb_is_refused_after_a_few_megabytes() {
+        let mut archive = GzDecoder::new(Discard::default());
+        let result = unpack(&mut archive, &zeros(12 << 20));
+        assert!(matches!(result, Err(RequestError::TooLarge(_))));
+        assert!(archive.get_ref().unpacked < 8 << 20);
+    }
+
+    #[test]
+    fn small_snapshot_may_compress_well() {
+        let mut archive = GzDecoder::new(Discard::default());
+        assert!(matches!(unpack(&mut archive, &zeros(1 << 20)), Ok(true)));
+        assert!(archive.try_finish().is_ok());
     }
 }

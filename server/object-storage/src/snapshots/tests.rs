@@ -239,6 +239,25 @@ async fn manifest_of_another_snapshot_is_rejected() {
     }
 }
 
+#[tokio::test]
+async fn object_that_grows_after_its_check_is_not_downloaded() {
+    let fixture = Fixture::new();
+    fixture.save().await.unwrap();
+    let stored = fixture.read("1").await.unwrap();
+    let object = fixture.file("storage/snapshots/blue/1.snap");
+    fs::write(object, fixture.content.repeat(2)).unwrap();
+    let (out, received) = (fixture.file("out"), std::cell::Cell::new(0));
+    let fetched = fixture
+        .storage
+        .fetch_snapshot_with_progress(&stored, None, &out, |bytes| received.set(bytes))
+        .await;
+    assert!(
+        matches!(fetched, Err(StorageError::Changed(_))),
+        "{fetched:?}"
+    );
+    assert_eq!(received.get(), 0);
+}
+
 #[test]
 fn rejects_keys_that_are_no_recipients() {
     let error = Recipients::parse(vec!["AGE-SECRET-KEY-1".to_owned()]).unwrap_err();

@@ -49,7 +49,8 @@ async fn storage_follows_no_links() {
         let storage = settings.connect().unwrap();
 
         plant();
-        let error = storage.digest(OBJECT).await.unwrap_err().to_string();
+        let error = storage.digest(OBJECT, u64::MAX).await;
+        let error = error.unwrap_err().to_string();
         assert!(error.contains("symbolic link"), "{link}: {error}");
         let listed = storage.snapshots(None).await.unwrap_or_default();
         assert!(listed.is_empty(), "{link}");
