@@ -16,6 +16,9 @@ use crate::{
     digest::{Digest, DigestReader, Digester, check},
 };
 
+/// The guides of 0.1.0 show this key as an example. No user has its private key.
+const EXAMPLE_KEY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+
 /// Public keys that files are encrypted to. Any of their identities can decrypt them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Recipients(Vec<String>);
@@ -34,17 +37,30 @@ impl Recipients {
         Ok(Some(recipients))
     }
 
+    /// Why nothing is encrypted to these keys. [`Self::parse`] accepts them, so that a server still starts.
+    #[must_use]
+    pub fn refusal(&self) -> Option<&'static str> {
+        let is_example = |key: &String| key.eq_ignore_ascii_case(EXAMPLE_KEY);
+        self.0.iter().any(is_example).then_some(
+            "the key age1ql3z7hjy… is a published example, and you do not have its private key. Replace it \
+             with the public key that age-keygen prints",
+        )
+    }
+
     /// Writes `source` to `target`, encrypted, and returns the digest of that. `target` appears only when it is
     /// complete and durable; until then, its name ends with `.part`.
     ///
     /// # Errors
-    /// `Changed` unless `source` has the digest `content`; `File`.
+    /// `Changed` unless `source` has the digest `content`; `Encryption` with a [`Self::refusal`]; `File`.
     pub async fn encrypt(
         &self,
         source: &Path,
         content: &Digest,
         target: &Path,
     ) -> Result<Digest, StorageError> {
+        if let Some(why) = self.refusal() {
+            return Err(StorageError::Encryption(why.to_owned()));
+        }
         let (recipients, content) = (self.clone(), content.clone());
         let (source, target) = (source.to_owned(), target.to_owned());
         blocking(move || {

@@ -148,6 +148,10 @@ fn every_documented_configuration_is_valid() {
     }
     assert!(shown.len() > 15, "{} configurations", shown.len());
     for (name, text) in shown {
+        // A reader who copies a real key could not decrypt anything.
+        assert!(!text.contains("\"age1"), "{name} shows a key of age");
+        let own_key = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
+        let text = text.replace("YOUR_PUBLIC_KEY", own_key);
         let whole = if text.contains("[[clusters]]") {
             text.clone()
         } else {

@@ -257,7 +257,7 @@ async fn rejection_is_recorded_and_an_issue_until_corrected() {
 
 #[tokio::test]
 async fn running_snapshot_keeps_removed_keys() {
-    const KEY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+    const KEY: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
     let test = Reloading::start().await;
     let folder = tempfile::tempdir().unwrap();
     let fixture = &test.fixture;

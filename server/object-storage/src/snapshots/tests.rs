@@ -258,6 +258,19 @@ async fn object_that_grows_after_its_check_is_not_downloaded() {
     assert_eq!(received.get(), 0);
 }
 
+#[tokio::test]
+async fn nothing_is_encrypted_to_the_published_example_key() {
+    let fixture = Fixture::new();
+    let example = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p".to_owned();
+    let recipients = Recipients::parse(vec![example]).unwrap().unwrap();
+    let (source, target) = (fixture.file("a.snap"), fixture.file("a.snap.age"));
+    let content = Digest::of(&fixture.content);
+    let encrypted = recipients.encrypt(&source, &content, &target).await;
+    let error = encrypted.unwrap_err().to_string();
+    assert!(error.contains("published example"), "{error}");
+    assert!(!target.exists());
+}
+
 #[test]
 fn rejects_keys_that_are_no_recipients() {
     let error = Recipients::parse(vec!["AGE-SECRET-KEY-1".to_owned()]).unwrap_err();

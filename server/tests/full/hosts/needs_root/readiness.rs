@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::hosts::{lab::Lab, readiness::await_line, site::Site};
 
-const PUBLIC_KEY: &str = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
+const PUBLIC_KEY: &str = "age1zvkyg2lqzraa2lnjvqej32nkuu0ues2s82hzrye869xeexvn73equnujwj";
 
 /// Does what the only step of `line` says, as a person on `ops` would.
 fn follow(site: &Site<'_>, line: &Value) {
