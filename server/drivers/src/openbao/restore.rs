@@ -40,6 +40,7 @@ const LEADER_CHECKS: usize = 3;
 const BYTES_PER_SECOND: u64 = 1024 * 1024;
 const NEXT_READ: Duration = Duration::from_millis(250);
 const WRAP_TTL: HeaderName = HeaderName::from_static("x-vault-wrap-ttl");
+const RAISE_READ_TIMEOUT: &str = "Raise http_read_timeout (default: 30 s) in the listener of each member, restart them one by one, and restore again.";
 
 /// The settings of autopilot that `set-config` has an option for.
 const SETTINGS: [&str; 6] = [
@@ -91,13 +92,18 @@ impl Openbao {
         let marker = self.set_marker(&leader, wait * 3).await;
         let marker = marker
             .map_err(|text| not_sent("marker-not-written", format!("{text} Nothing was sent.")))?;
-        let exchange = self.upload(step, content, bytes, wait).await?;
+        let (exchange, interruption) = self.upload(step, content, bytes, wait).await?;
         if let Err(state) = self.wait_until_gone(&leader, &marker, wait).await {
-            let text = format!(
+            let mut text = format!(
                 "The snapshot was sent, but nothing proves a restore after {} s: {state}. Read the log of the node at {}.",
                 wait.as_secs(),
                 address_of(&leader)
             );
+            if let Some(why) = interruption {
+                text += &format!(
+                    " The upload has ended without a response ({why}), perhaps because it took too long for the listener. In that case: {RAISE_READ_TIMEOUT}"
+                );
+            }
             return Ok(Applied::Unknown { exchange, text });
         }
         // The restore may have removed the token.
@@ -157,25 +163,26 @@ impl Openbao {
         Ok(url)
     }
 
-    /// Sends the snapshot, never with force. Fails unless the node may have begun to restore it.
+    /// Sends the snapshot, never with force. Fails unless the node may have begun to restore it. Also returns why
+    /// there was no response.
     async fn upload(
         &self,
         step: &Step,
         content: tokio::fs::File,
         bytes: u64,
         wait: Duration,
-    ) -> Result<Exchange, Applied> {
+    ) -> Result<(Exchange, Option<RequestError>), Applied> {
         // Leadership may have moved during the calls since the first check.
         let url = api_url(&self.active_node(step).await?, SNAPSHOT);
         let sent = json!({ "method": "POST", "url": url.as_str(), "bytes": bytes });
         let call = self.client.change(Method::POST, &url).file(content, bytes);
         let call = without_forwarding(call).secret_header(TOKEN, self.token.current().as_ref());
         match call.within(wait).send().await {
-            Ok(reply) => interpret_upload(sent, &reply),
+            Ok(reply) => Ok((interpret_upload(sent, &reply)?, None)),
             // The marker still shows the result.
             Err(why) if why.was_sent() => {
                 let received = json!({ "problem": why.to_string() });
-                Ok(Exchange { sent, received })
+                Ok((Exchange { sent, received }, Some(why)))
             }
             Err(why) => Err(interpret_error(sent, &why)),
         }
@@ -270,6 +277,16 @@ fn interpret_upload(sent: Value, reply: &Reply) -> Result<Exchange, Applied> {
         let text =
             "The snapshot was made with other keys than this cluster has. Nothing was restored.";
         return Err(refused(exchange, "other-keys", text));
+    }
+    // The node reads the whole snapshot before it restores any of it.
+    let is_cut = errors(&reply.body).is_some_and(|text| {
+        text.contains("failed to read snapshot") && text.contains("i/o timeout")
+    });
+    if is_cut {
+        let text = format!(
+            "The listener has cut the upload off, because it took too long. Nothing was restored. {RAISE_READ_TIMEOUT}"
+        );
+        return Err(refused(exchange, "upload-too-slow", text));
     }
     match interpret_reply(exchange, reply) {
         Applied::Accepted(receipt) => Ok(receipt.exchange),

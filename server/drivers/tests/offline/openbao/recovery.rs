@@ -174,6 +174,18 @@ async fn restore_reports_changed_autopilot_settings() {
 }
 
 #[tokio::test]
+async fn upload_that_the_listener_cuts_off_names_the_setting() {
+    let replay = restorable().await;
+    let cut = r#"{"errors":["1 error occurred:\n\t* failed to read snapshot file: failed to read or write snapshot data: read tcp 10.0.0.1:8200->10.0.0.9:41234: i/o timeout\n\n"]}"#;
+    replay.set_reply("n1", RESTORE, 500, cut);
+    let outcome = restore(&driver(&replay, "n1"), "n1").await;
+    let Applied::Refused { text, .. } = outcome else {
+        panic!("{outcome:?}")
+    };
+    assert!(text.contains("http_read_timeout"), "{text}");
+}
+
+#[tokio::test]
 async fn refused_restore_is_not_forced() {
     let replay = restorable().await;
     let driver = driver(&replay, "n1");
