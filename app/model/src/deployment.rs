@@ -154,6 +154,8 @@ pub struct Installation {
     pub ca_file: Option<String>,
     /// OpenBao and Vault: `shamir`, or the type of the auto-unseal.
     pub seal: Option<String>,
+    /// OpenBao and Vault: the `http_read_timeout` of the listener, if it is set.
+    pub read_timeout_ms: Option<u64>,
     /// It has `retry_join`.
     pub joins_by_itself: bool,
     /// For a StatefulSet: its replicas include this pod.

@@ -26,7 +26,7 @@ quorate_database::documents! {
     change: Change = 2;
     event: Event = 1;
     grants: Vec<Grant> = 1;
-    installations: Vec<Installation> = 1;
+    installations: Vec<Installation> = 2;
     maintenance: Maintenance = 1;
     member_addresses: SavedAddresses = 1;
     membership: Membership = 1;

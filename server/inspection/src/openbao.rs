@@ -1,6 +1,6 @@
 //! The settings of OpenBao and Vault: files and folders, and the variables that override them.
 
-use std::{net::IpAddr, path::Path};
+use std::{net::IpAddr, path::Path, time::Duration};
 
 use quorate_model::{Installation, PeerAddress};
 use serde_json::Value;
@@ -134,18 +134,21 @@ pub fn read(
         let scheme = if has_tls { "https" } else { "http" };
         let bound = setting(listener, "address").unwrap_or_else(|| "127.0.0.1:8200".to_owned());
         let url = origin("a listener", &on_host(&format!("{scheme}://{bound}"), host))?;
-        listeners.push((url, setting(listener, "tls_cert_file").filter(|_| has_tls)));
+        let certificate_file = setting(listener, "tls_cert_file").filter(|_| has_tls);
+        let read_timeout_ms =
+            setting(listener, "http_read_timeout").and_then(|text| duration_ms(&text));
+        listeners.push((url, certificate_file, read_timeout_ms));
     }
-    listeners.sort_by_key(|(url, _)| {
+    listeners.sort_by_key(|(url, _, _)| {
         (
             !api_addresses.contains(url),
             PeerAddress::of(url).is_local(),
         )
     });
-    let Some((_, certificate_file)) = listeners.first().cloned() else {
+    let Some((_, certificate_file, read_timeout_ms)) = listeners.first().cloned() else {
         return refuse("The server has no listener \"tcp\". Add one.");
     };
-    api_addresses.extend(listeners.into_iter().map(|(url, _)| url));
+    api_addresses.extend(listeners.into_iter().map(|(url, _, _)| url));
     let mut seen = std::collections::BTreeSet::new();
     api_addresses.retain(|url| seen.insert(url.clone()));
 
@@ -169,9 +172,32 @@ pub fn read(
         certificate_file: absolute(certificate_file)?,
         ca_file: absolute(setting(&joins, "leader_ca_cert_file"))?,
         seal: variable("SEAL_TYPE").or_else(|| Some(seal.to_lowercase())),
+        read_timeout_ms,
         joins_by_itself: !entries(&joins).is_empty(),
         ..Installation::default()
     })
+}
+
+/// Seconds, or numbers with units like `1h30m`. `None` unless it is above 0: the server then takes its default.
+fn duration_ms(text: &str) -> Option<u64> {
+    let is_digit = |letter: char| letter.is_ascii_digit() || letter == '.';
+    let (mut rest, mut total) = (text, Duration::ZERO);
+    while !rest.is_empty() {
+        let (number, after) =
+            rest.split_at(rest.find(|letter| !is_digit(letter)).unwrap_or(rest.len()));
+        let (unit, after) = after.split_at(after.find(is_digit).unwrap_or(after.len()));
+        let seconds = match unit {
+            "ms" => 0.001,
+            "" | "s" => 1.0,
+            "m" => 60.0,
+            "h" => 3_600.0,
+            "d" => 86_400.0,
+            _ => return None,
+        };
+        let part = Duration::try_from_secs_f64(number.parse::<f64>().ok()? * seconds).ok()?;
+        (rest, total) = (after, total.checked_add(part)?);
+    }
+    u64::try_from(total.as_millis()).ok().filter(|ms| *ms > 0)
 }
 
 /// Puts `host` in the place of a go-sockaddr template, or of "all addresses".

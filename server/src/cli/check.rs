@@ -13,7 +13,7 @@ use futures::future::join_all;
 use line::{CheckLine, CheckMark};
 use quorate_control::{
     ClusterDiagnosis, ControlError, DataVersion, NotificationReceiver, OfflineReadiness,
-    ReadinessSettings, SnapshotSchedule, StorageSettings, diagnose, unreadable_work,
+    ReadinessSettings, Recipients, SnapshotSchedule, StorageSettings, diagnose, unreadable_work,
     unusual_join_rules,
 };
 use quorate_ctl::{Exit, output};
@@ -97,6 +97,7 @@ impl CheckArgs {
         notifications::receivers(&configuration.notify)?;
         reload::connect(&configuration, |_| None)?;
         let mut lines = Vec::from_iter(certificate_line(&configuration));
+        lines.extend(key_lines(CheckMark::Warning, &configuration));
         for cluster in &configuration.clusters {
             // It does not prevent a start.
             let mark = CheckMark::Warning;
@@ -182,6 +183,7 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
     let diagnoses = diagnose(&setups, &configuration.data_dir).await;
     let mut lines = database::lines(configuration).await;
     lines.extend(certificate_line(configuration));
+    lines.extend(key_lines(CheckMark::Failure, configuration));
     lines.extend(paths::unwritable_paths(configuration, is_in_unit));
     if let Some(oidc) = identity.oidc() {
         let issuer = oidc.issuer().to_string();
@@ -308,6 +310,20 @@ fn unencrypted_line(
     let statement = snapshots_unencrypted(registration, &storages);
     let line = CheckLine::of_statement(mark, cluster.name(), statement);
     Some(line.with_code(IssueCode::SnapshotUnencrypted.as_str()))
+}
+
+/// The keys in `encrypt_to` with which snapshots and backups fail.
+fn key_lines(mark: CheckMark, configuration: &Configuration) -> Vec<CheckLine> {
+    let of_schedules = configuration.schedules.iter().map(|schedule| {
+        let recipients = Recipients::parse(schedule.encrypt_to.clone());
+        ("snapshots.schedules", recipients.ok().flatten())
+    });
+    let of_backup = configuration.backup.iter();
+    let of_backup = of_backup.map(|backup| ("backup.encrypt_to", backup.recipients.clone()));
+    of_schedules
+        .chain(of_backup)
+        .filter_map(|(key, recipients)| Some(CheckLine::new(mark, key, recipients?.refusal()?)))
+        .collect()
 }
 
 fn certificate_line(configuration: &Configuration) -> Option<CheckLine> {

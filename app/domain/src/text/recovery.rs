@@ -6,7 +6,7 @@ use quorate_model::{
     SnapshotOrigin, Timestamp,
 };
 
-use super::{duration, entries, grouped, listed, plan_command};
+use super::{duration, entries, grouped, listed, plan_command, size};
 
 mod steps;
 pub(crate) mod undo;
@@ -293,6 +293,21 @@ pub(crate) fn token_is_newer() -> String {
 
 pub(crate) fn test_has_failed(why: &str) -> String {
     format!("The restore test of this snapshot has failed. {why}")
+}
+
+pub(crate) fn upload_may_be_cut(bytes: u64, timeout_ms: u64) -> String {
+    format!(
+        "The snapshot has {}, and the listener cuts off an upload after {}. So its restore fails below {} per second.",
+        size(bytes),
+        duration(timeout_ms),
+        size(bytes.saturating_mul(1_000) / timeout_ms.max(1))
+    )
+}
+
+pub(crate) fn raise_read_timeout(hours: u64) -> String {
+    format!(
+        "Set http_read_timeout = \"{hours}h\" in the listener of each member, and restart them one by one."
+    )
 }
 
 pub(crate) fn needs_new_credential() -> String {

@@ -69,6 +69,20 @@ fn each_syntax_gives_the_same_installation() {
 }
 
 #[test]
+fn reads_the_read_timeout_of_the_listener() {
+    for (setting, expected) in [
+        ("", None),
+        (r#"http_read_timeout = "0""#, None),
+        ("http_read_timeout = 90", Some(90_000)),
+        (r#"http_read_timeout = "1.5h30s""#, Some(5_430_000)),
+    ] {
+        let text = USUAL.replace("  tls_cert_file", &format!("{setting}\n  tls_cert_file"));
+        let found = machine(Kind::Openbao, "", &text).inspect().unwrap();
+        assert_eq!(found.read_timeout_ms, expected, "{setting}");
+    }
+}
+
+#[test]
 fn variables_override_files() {
     let variables = "BAO_RAFT_PATH=b VAULT_RAFT_PATH=v VAULT_RAFT_NODE_ID=two VAULT_SEAL_TYPE=awskms VAULT_TOKEN=hunter2 \
         VAULT_CLUSTER_ADDR=https://c:1 \"VAULT_API_ADDR=https://{{ GetPrivateIP }}:8200\"";

@@ -197,13 +197,26 @@ impl<'a> ReadinessFacts<'a> {
                 text::run_restore_test(&view.name),
             ));
         }
-        machines?;
+        let is_inspected = !machines?.is_empty();
+        let upload = recovery::slow_upload(&self.situation, &snapshot);
+        if let Some(upload) = upload.as_ref().filter(|_| is_inspected) {
+            let step = NextStep {
+                text: format!("{} Then inspect them again.", upload.remedy),
+                ..words::inspect(view)
+            };
+            return Err(missing(upload.risk.clone(), step));
+        }
         self.require_known_permissions()?;
         let passed = tests.newest_passed.as_ref();
         if snapshot.is_encrypted {
             self.require_key(passed)?;
         }
-        Ok(words::restores(&snapshot, passed, self.situation.now))
+        let text = words::restores(&snapshot, passed, self.situation.now);
+        // Without an inspection, Quorate would never learn that the timeout was raised.
+        Ok(match upload {
+            Some(upload) => format!("{text} {} {}", upload.risk, upload.remedy),
+            None => text,
+        })
     }
 
     /// The test of a snapshot with other keys, or with none, proves nothing.

@@ -297,6 +297,23 @@ fn machines_need_an_inspection_that_shows_their_start() {
 }
 
 #[test]
+fn snapshot_that_is_too_large_for_a_listener_names_the_setting() {
+    let raise = |site: &mut Prepared, members: usize| {
+        site.newest[0].size_bytes = 40_000_000;
+        let installations = &mut site.state.registration.hosts.installations;
+        for own in installations.iter_mut().take(members) {
+            own.read_timeout_ms = Some(3_600_000);
+        }
+    };
+    for members in [0, 2] {
+        assert_gap(&[Restore], Missing, "http_read_timeout", |site| {
+            raise(site, members);
+        });
+    }
+    assert_gap(&[], Ready, "", |site| raise(site, 3));
+}
+
+#[test]
 fn inspection_counts_for_90_days() {
     let set_age = |site: &mut Prepared, age_ms: u64| {
         site.state.registration.hosts.installations[1].saved_at = Some(site.now.minus_ms(age_ms));

@@ -55,6 +55,22 @@ async fn r06_restore_that_is_accepted_but_not_applied_pauses_the_plan() {
     admin.check_data().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn preview_of_a_large_snapshot_names_the_timeout_of_the_listener() {
+    let mut admin = start(Seal::Static, Backups::Plain).await;
+    let leader = admin.site.state().await.leader;
+    // The store is encrypted, so this does not compress.
+    let value = json!({ "value": "x".repeat(400_000) });
+    for number in 0..100 {
+        let path = format!("cubbyhole/large-{number}");
+        let (status, _) = admin.cluster().put(&leader, &path, value.clone()).await;
+        assert_eq!(status, 204);
+    }
+    let snapshot = admin.write_past_snapshot().await;
+    let warned = warnings(&admin.preview(from_snapshot(&snapshot)).await);
+    assert_mentions(&warned, "http_read_timeout");
+}
+
 /// A cluster with the same static key, whose snapshots the program accepts without force.
 async fn other_cluster() -> Cluster {
     let shape = Shape {

@@ -19,11 +19,13 @@ mod steps;
 mod survivors;
 mod tasks;
 pub(super) mod undo;
+mod upload;
 
 pub use proof::{cluster_id_of, contradiction};
 pub use sources::options;
 use survivors::Survivor;
 pub use survivors::members;
+pub(crate) use upload::slow_upload;
 
 /// What a recovery is based on.
 #[derive(Clone, Copy, Debug)]
@@ -417,6 +419,11 @@ impl Choice<'_> {
                 ReasonCode::OpenIssue,
                 text::test_has_failed(&test.text),
             );
+        }
+        // Only the upload shows how fast it is, so this must not refuse the last way to the data.
+        if let Some(upload) = slow_upload(situation, snapshot) {
+            let text = format!("{} {}", upload.risk, upload.remedy);
+            add(Level::Warn, ReasonCode::NotSupported, text);
         }
         let restore = capability::of(&view.capabilities, Verb::Recover);
         let restore = restore.filter(|capability| !capability.supported && situation.has_server);
