@@ -102,7 +102,7 @@ impl Job {
                 Err(HostError::Shell(_, error @ ShellError::Unreachable(_)))
                     if self.admitted.only_keeps_off(host) =>
                 {
-                    self.declare_gone(host, &error)?;
+                    self.declare_gone(shell, host, &error).await?;
                     continue;
                 }
                 Err(HostError::Shell(_, error @ ShellError::Unreachable(_)))
@@ -239,8 +239,18 @@ impl Job {
         }
     }
 
-    fn declare_gone(&mut self, host: &str, error: &dyn std::fmt::Display) -> Result<(), CtlError> {
+    async fn declare_gone(
+        &mut self,
+        shell: &Shell,
+        host: &str,
+        error: &ShellError,
+    ) -> Result<(), CtlError> {
         output::print_error(format!("{host}: {error}"));
+        if shell.has_sshd(host).await {
+            return Err(refused(format!(
+                "{host} is not gone: its sshd answers, so its member may still run. Make your ssh login work there, or switch the machine off"
+            )));
+        }
         let advice = format!(
             "{host} cannot be kept off. If it will not return with its data, add --gone {host}"
         );

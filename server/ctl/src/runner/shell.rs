@@ -19,11 +19,21 @@ use tokio::{
 use crate::{error::CtlError, exit::Exit, output};
 
 /// Without them, a host that loses its power would hold the runner for hours.
-const TIME_LIMITS: [&str; 3] = [
-    "-oConnectTimeout=10",
-    "-oServerAliveInterval=5",
-    "-oServerAliveCountMax=4",
+const KEEP_ALIVE: [&str; 2] = ["-oServerAliveInterval=5", "-oServerAliveCountMax=4"];
+/// Only if the user has set none: a slow host would seem to be gone.
+const CONNECT_TIMEOUT: &str = "-oConnectTimeout=10";
+/// They connect without a login or a prompt. The log goes to stdout, and that of a jump host stays on stderr.
+const PROBE: [&str; 7] = [
+    "-T",
+    "-v",
+    "-E",
+    "/dev/stdout",
+    "-oControlPath=none",
+    "-oBatchMode=yes",
+    "-oPreferredAuthentications=none",
 ];
+/// ssh logs this when it has read the first line of an sshd. Its exit code is the same for all failures.
+const GREETED: &str = "Remote protocol version";
 /// Lines that show how far a command has come: `ssh` and `sudo` have no exit codes for that.
 const CONNECTED: &str = "quorate-connected";
 const STARTED: &str = "quorate-started";
@@ -57,6 +67,7 @@ pub enum ShellError {
     /// The host name is not plain, or this machine cannot start `ssh`.
     #[error("{0}")]
     NotStarted(String),
+    /// The host may run nevertheless: see [`Shell::has_sshd`].
     #[error("ssh cannot connect ({0})")]
     Unreachable(String),
     #[error("ssh has lost its connection, and the script may still run")]
@@ -163,7 +174,7 @@ impl Shell {
 
     /// Runs `body` as root, and gives it the terminal. What the user types does not pass through Quorate.
     pub async fn run_on_terminal(&self, host: &str, body: &str) -> Result<(), ShellError> {
-        let mut command = self.command(host, "-t", &as_root(""), body)?;
+        let mut command = self.command(host, "-t", &as_root(""), body).await?;
         let status = command.stdout(io::stderr()).status().await;
         match status.map_err(not_started)? {
             status if status.success() => Ok(()),
@@ -185,6 +196,17 @@ impl Shell {
             .await
     }
 
+    /// Whether an sshd answers on `host`, even if it refuses the login or has an unknown key.
+    pub async fn has_sshd(&self, host: &str) -> bool {
+        if self.context.is_some() {
+            return false;
+        }
+        match self.connecting(host, &PROBE, ":").await {
+            Ok(command) => stdout_of(command).await.contains(GREETED),
+            Err(_) => false,
+        }
+    }
+
     async fn capture(
         &self,
         host: &str,
@@ -193,7 +215,8 @@ impl Shell {
         input: impl AsyncRead,
     ) -> Result<ScriptOutput, ShellError> {
         let mut child = self
-            .command(host, "-T", &format!("echo {CONNECTED}; {prelude}"), body)?
+            .command(host, "-T", &format!("echo {CONNECTED}; {prelude}"), body)
+            .await?
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -213,15 +236,13 @@ impl Shell {
     }
 
     /// `prelude` may change `"$@"`, which runs the body.
-    fn command(
+    async fn command(
         &self,
         host: &str,
         terminal: &str,
         prelude: &str,
         body: &str,
     ) -> Result<Command, ShellError> {
-        let mut command = Command::new("sh");
-        command.env_remove("QUORATE_TOKEN").kill_on_drop(true);
         if let Some(context) = &self.context {
             let kubectl = format!(
                 "unset -f kubectl; {} --context={} \"$@\"",
@@ -234,30 +255,77 @@ impl Shell {
                 // The exit code of a killed container is no lost connection.
                 _ => format!("echo {CONNECTED}; kubectl() ({kubectl})\n(\n{body}\n)\n[ $? = 0 ]"),
             };
-            command
-                .args(["-c", &script])
-                .env("HELM_KUBECONTEXT", context);
+            let mut command = local_shell(&script);
+            command.env("HELM_KUBECONTEXT", context);
             return Ok(command);
         }
+        // Only ssh itself may exit with 255.
+        let outer = word(&format!("{prelude}; \"$@\" || exit 1"));
+        let remote = format!("sh -c {outer} sh sh -c {}", word(body));
+        self.connecting(host, &[terminal], &remote).await
+    }
+
+    /// The ssh that runs `remote`, with time limits.
+    async fn connecting(
+        &self,
+        host: &str,
+        options: &[&str],
+        remote: &str,
+    ) -> Result<Command, ShellError> {
+        let settings = stdout_of(self.ssh_command(host, &["-G"], ":")?).await;
+        let has_timeout = settings
+            .lines()
+            .filter_map(|line| line.strip_prefix("connecttimeout "))
+            .any(|seconds| seconds != "none");
+        let mut options = options.to_vec();
+        options.extend(KEEP_ALIVE);
+        if !has_timeout {
+            options.push(CONNECT_TIMEOUT);
+        }
+        self.ssh_command(host, &options, remote)
+    }
+
+    fn ssh_command(
+        &self,
+        host: &str,
+        options: &[&str],
+        remote: &str,
+    ) -> Result<Command, ShellError> {
         if !is_host(host) {
             return Err(ShellError::NotStarted(
                 "this is not the name or the address of a host".to_owned(),
             ));
         }
-        // Only ssh itself may exit with 255.
-        let outer = word(&format!("{prelude}; \"$@\" || exit 1"));
+        let mut command = local_shell(&format!("{} \"$@\"", self.command_line));
         command
-            .args([
-                "-c",
-                &format!("{} \"$@\"", self.command_line),
-                "ssh",
-                terminal,
-            ])
-            .args(TIME_LIMITS)
-            .args(["--", host.trim_matches(['[', ']'])])
-            .arg(format!("sh -c {outer} sh sh -c {}", word(body)));
+            .arg("ssh")
+            .args(options)
+            .args(["--", host.trim_matches(['[', ']']), remote]);
         Ok(command)
     }
+}
+
+fn local_shell(script: &str) -> Command {
+    let mut command = Command::new("sh");
+    command
+        .args(["-c", script])
+        .env_remove("QUORATE_TOKEN")
+        .kill_on_drop(true);
+    command
+}
+
+/// Empty if `command` cannot start.
+async fn stdout_of(mut command: Command) -> String {
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::null());
+    let Ok(mut child) = command.spawn() else {
+        return String::new();
+    };
+    let printed = read(child.stdout.take()).await;
+    let _ = child.wait().await;
+    printed
 }
 
 /// Whether ssh can read `text` only as a host: not as an option, a user or a URL.
@@ -387,6 +455,18 @@ mod tests {
     async fn script_and_input_arrive_unchanged() {
         let printed = send(LOCAL, r#"printf %s '\\ $x "'; cat"#).await;
         assert_eq!(printed.unwrap_or_default(), r#"\\ $x "input"#);
+    }
+
+    #[tokio::test]
+    async fn timeout_of_the_user_stays() {
+        for (configured, has_ours) in [("none", true), ("60", false)] {
+            let ssh = format!(
+                r#"f() {{ [ "$1" != -G ] || exec echo connecttimeout {configured}; printf 'quorate-connected\nquorate-started\n%s' "$*"; }}; f"#
+            );
+            let arguments = send(&ssh, ":").await.unwrap_or_default();
+            assert!(arguments.contains("-oServerAliveInterval"), "{arguments}");
+            assert_eq!(arguments.contains("-oConnectTimeout"), has_ours);
+        }
     }
 
     #[tokio::test]
