@@ -82,14 +82,17 @@ check_raft_port() {
 }
 
 # The output goes through a file, because a package manager must not fail with the connection.
+# Another command makes all records of the job outdated: a restart that came before it has not applied it.
 run_command_once() {
-  if [ -e "$RECORDS/$JOB.done" ]; then
+  digest=$(printf %s "$COMMAND" | sha256sum)
+  if [ "$(cat "$RECORDS/$JOB.done" 2>/dev/null)" = "$digest" ]; then
     say "The command has run already."
     return
   fi
+  rm -f "$RECORDS/$JOB".*
   status=0
   (umask 022 && trap - HUP PIPE && exec setsid -w sh -c "$COMMAND") >"$RECORDS/output" 2>&1 9>&- || status=$?
-  [ "$status" != 0 ] || { sync -f / && touch "$RECORDS/$JOB.done"; }
+  [ "$status" != 0 ] || { sync -f / && echo "$digest" >"$RECORDS/$JOB.done"; }
   [ ! -d /run/systemd/system ] || systemctl daemon-reload
   cat "$RECORDS/output" || true
   [ "$status" = 0 ] || fail "The command has failed with exit code $status."

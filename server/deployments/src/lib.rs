@@ -38,7 +38,7 @@ pub fn script(task: &MachineTask, target: &Target<'_>) -> Script {
     }
 }
 
-/// Runs the user's own command under the host's lock, unless it has succeeded for this job.
+/// Runs the user's own command under the host's lock, unless it is the last one of this job and has succeeded.
 #[must_use]
 pub fn before(job: &str, command: &str) -> Script {
     let mut script = Builder::new(job, "before");

@@ -8,7 +8,7 @@ use std::{
     process::Command,
 };
 
-use quorate_deployments::{Script, Target, discard_snapshot, receive_snapshot, script};
+use quorate_deployments::{Script, Target, before, discard_snapshot, receive_snapshot, script};
 use quorate_model::{
     CommandTemplates, Deployment, Installation, Kind, MachineAction as Action, MachineTask,
     PodIdentity, StatefulSet, TaskMember, TaskPeer, TaskSnapshot,
@@ -424,6 +424,29 @@ fn former_data_returns_after_any_interruption() {
             is_complete
         });
     }
+}
+
+#[test]
+fn corrected_command_runs_and_outdates_the_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |command: &str| {
+        let script = before("a", command);
+        let body = script.body().replace("/var/lib/quorate-tasks", "records");
+        let code = format!("sync() {{ :; }}; systemctl() {{ :; }}\n{body}");
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &code]).current_dir(&folder);
+        String::from_utf8(shell.output().unwrap().stdout).unwrap()
+    };
+    let restart = folder.path().join("records/a.etcd.service.0");
+    assert_eq!(run("echo wrong"), "wrong\n");
+    fs::write(&restart, "invocation").unwrap();
+    assert_eq!(run("echo wrong"), "The command has run already.\n");
+    assert!(restart.exists());
+    assert_eq!(run("echo right"), "right\n");
+    assert!(!restart.exists());
+    // It may have undone the earlier one.
+    assert_eq!(run("echo half; false"), "half\n");
+    assert_eq!(run("echo right"), "right\n");
 }
 
 #[test]
