@@ -19,7 +19,7 @@ pub use self::{
     reported::{PLACEHOLDER, Reported, quoted},
     script::Script,
     snapshot::{SnapshotUse, discard_snapshot, fetch_snapshot, receive_snapshot, remove_snapshots},
-    statefulset::{bind_former_volume, print_last_index, start_waiting_pod},
+    statefulset::{bind_former_volume, check_context, print_last_index, start_waiting_pod},
     task::Target,
 };
 

@@ -53,6 +53,13 @@ pub fn print_last_index(task: &MachineTask, target: &Target<'_>, set: &StatefulS
     script_calling(r#"in_pod "$POD" print_last_index"#, task, target, set)
 }
 
+/// Changes nothing. Like each script, it fails unless the StatefulSet has the UID in the installation of `target`, or
+/// the user has confirmed it in `QUORATE_CONTEXT`.
+#[must_use]
+pub fn check_context(task: &MachineTask, target: &Target<'_>, set: &StatefulSet) -> Script {
+    script_calling(":", task, target, set)
+}
+
 fn script_calling(
     function: &'static str,
     task: &MachineTask,
@@ -184,12 +191,16 @@ impl Parts {
         client.set("CONTAINER", layout.map_or("", |layout| &layout.container));
         // Without an inspection, the claim template has the name that the charts give it.
         client.set("VOLUME", layout.map_or("data", |layout| &layout.volume));
+        client.set(
+            "KNOWN_UID",
+            names(found.and_then(Installation::stateful_set_uid)),
+        );
         client.set("ATTEMPT", task.attempt.to_string());
         client.set("REMEDY", remedy);
         if !target.is_inspected {
             client.check(&["name_context"]);
         }
-        client.check(&["read_set", "check_identity"]);
+        client.check(&["read_set", "check_identity", "require_known_set"]);
         Some(Self { client, pod })
     }
 

@@ -12,7 +12,10 @@ use quorate_inspection::InspectionRefusal;
 use quorate_model::{Deployment, Installation, PeerAddress};
 use serde_json::json;
 
-use super::shell::{Shell, ShellError};
+use super::{
+    identity::keep_proven_uid,
+    shell::{Shell, ShellError},
+};
 use crate::{error::CtlError, exit::Exit, output, show::ReadArgs};
 
 /// Why a host has no installation. The message does not name the host.
@@ -116,6 +119,7 @@ impl InspectArgs {
         if !cluster.can_save {
             output::print_error("Not saved: that needs the role admin.");
         } else {
+            keep_proven_uid(client, &shell, &name, &cluster, &mut installations).await?;
             let result = if failed_hosts.is_empty() {
                 "Saved. The scripts of new plans use these values.".to_owned()
             } else {

@@ -27,9 +27,9 @@ name_context() {
 }
 
 read_set() {
-  found=$(of_set '{.spec.replicas}|{.metadata.annotations.quorate-former-replicas}|{.spec.persistentVolumeClaimRetentionPolicy.whenScaled}|{.spec.ordinals.start}|{.spec.volumeClaimTemplates[*].metadata.name}|{.spec.template.spec.containers[0].name}') ||
+  found=$(of_set '{.spec.replicas}|{.metadata.annotations.quorate-former-replicas}|{.spec.persistentVolumeClaimRetentionPolicy.whenScaled}|{.spec.ordinals.start}|{.spec.volumeClaimTemplates[*].metadata.name}|{.spec.template.spec.containers[0].name}|{.metadata.uid}') ||
     fail "Cannot read the StatefulSet $STATEFULSET. Check your context, and [clusters.hosts]."
-  IFS='|' read -r REPLICAS FORMER_REPLICAS WHEN_SCALED first VOLUMES first_container <<END
+  IFS='|' read -r REPLICAS FORMER_REPLICAS WHEN_SCALED first VOLUMES first_container SET_UID <<END
 $found
 END
   [ "${first:-0}" = 0 ] || fail "$STATEFULSET begins with pod $first (spec.ordinals), which Quorate does not support. Nothing was changed."
@@ -83,7 +83,7 @@ print_ready_pod() {
   return 1
 }
 
-# Production and staging often have the same names. One pod of this cluster is the proof.
+# Production and staging often have the same names, but seldom the same IDs.
 check_identity() {
   stranger='' has_response=false
   for number in $(seq 0 "$REPLICAS"); do
@@ -98,7 +98,21 @@ check_identity() {
     in_pod "$ready_pod" print_identity || true
     fail "Pods are ready, but their own command line does not reach them. You need the right to exec, and the API must also listen on 127.0.0.1."
   fi
-  say "warning: No pod shows which cluster it belongs to. Make sure that the context is the right one."
+}
+
+# A sealed pod may show no ID, and a copy of the cluster has the same ones. No other StatefulSet has this UID.
+# The user's word for a context does not overrule a known UID: it may be left over in their shell.
+require_known_set() {
+  [ -z "$KNOWN_UID" ] || [ "$SET_UID" != "$KNOWN_UID" ] || return 0
+  context=$(kubectl config view --minify --output 'jsonpath={.current-context}' 2>/dev/null) || true
+  context=${context:-none}
+  expected=$context${KNOWN_UID:+/$SET_UID}
+  [ "${QUORATE_CONTEXT:-}" != "$expected" ] || return 0
+  cause="Quorate has no record of the StatefulSet $STATEFULSET, so the one in the context $context may belong to another cluster."
+  [ -z "$KNOWN_UID" ] || cause="$STATEFULSET in the context $context is not the StatefulSet that Quorate has inspected. It belongs to another cluster, or was created again."
+  fail "$cause Nothing was changed.
+To select another context, run: kubectl config use-context NAME
+Only if this one is right, confirm it, and run this command again: export QUORATE_CONTEXT='$expected'"
 }
 
 # Takes the arguments of `kubectl auth can-i`.
