@@ -11,6 +11,11 @@ fail() {
   exit 1
 }
 
+# Takes two times in UTC, or two IDs of plans, which begin with their time.
+is_later() {
+  [ "$(printf '%s\n' "$1" "$2" | LC_ALL=C sort | tail -n 1)" != "$2" ]
+}
+
 is_this_machine() {
   case $(uname -n) in "$MACHINE" | "$HOST" | "${HOST%%.*}") return ;; esac
   for address in $(getent ahosts "$HOST" | cut -d' ' -f1); do

@@ -49,6 +49,17 @@ check_data() {
 require_latest_job() {
   [ ! -d "$JOB_DIR" ] || [ "$(as_owner cat "$DATA_DIR/.quorate/latest")" = "$JOB" ] ||
     fail "A later plan has changed this member. Use the scripts of that plan."
+  require_no_later_plan
+}
+
+# The script of a cancelled plan may never have run, and the member may be a voter again. Only jobs that are named
+# after their plan have an order.
+require_no_later_plan() {
+  case $JOB in ????????-????-7???-????-????????????) ;; *) return 0 ;; esac
+  for other in "$DATA_DIR"/.quorate/????????-????-7???-????-????????????; do
+    [ ! -d "$other" ] || ! is_later "${other##*/}" "$JOB" ||
+      fail "A later plan has changed this member, and has left $other. Use the scripts of that plan."
+  done
 }
 
 begin_job() {

@@ -28,7 +28,11 @@ pub(crate) fn script(
     };
     match &task.action {
         MachineAction::Reboot | MachineAction::Reach => {}
-        MachineAction::KeepOff => script.run(&["lock_host", "keep_member_off", "report_kept_off"]),
+        MachineAction::KeepOff => {
+            script.set("DATA_DIR", data_dir);
+            script.check(&["require_no_later_plan"]);
+            script.run(&["lock_host", "keep_member_off", "report_kept_off"]);
+        }
         MachineAction::Start => {
             script.check(&["check_can_start"]);
             script.run(&["lock_host", "start_member"]);

@@ -1,6 +1,8 @@
 //! OpenBao and Vault as the pods of a StatefulSet. These scripts run on the user's own machine, with kubectl.
 
-use quorate_model::{Installation, MachineAction, MachineTask, PeerAddress, StatefulSet};
+use quorate_model::{
+    Installation, MachineAction, MachineTask, PeerAddress, StatefulSet, Timestamp,
+};
 
 use crate::{
     Reported, Script, Target, quoted,
@@ -206,7 +208,12 @@ impl Parts {
 
     fn set_values(&mut self, task: &MachineTask) {
         match &task.action {
-            MachineAction::ScaleDown { last } => self.client.set("LAST_MEMBER", last.to_string()),
+            MachineAction::ScaleDown { last } => {
+                let planned_at = time_of_plan(&task.job).map(|time| time.to_string());
+                self.client
+                    .set("PLANNED_AT", planned_at.unwrap_or_default());
+                self.client.set("LAST_MEMBER", last.to_string());
+            }
             MachineAction::RequestJoin { leader } => {
                 self.pod.set("LEADER", Reported::address(leader))
             }
@@ -241,6 +248,15 @@ fn installation<'a>(target: &Target<'a>) -> Option<&'a Installation> {
         .installations
         .iter()
         .max_by_key(|found| found.saved_at)
+}
+
+/// The ID of a plan is a UUID of version 7, which begins with its time. `None` for any other job.
+fn time_of_plan(job: &str) -> Option<Timestamp> {
+    let mut parts = job.split('-');
+    let (high, low, version) = (parts.next()?, parts.next()?, parts.next()?);
+    let milliseconds = i64::from_str_radix(&format!("{high}{low}"), 16).ok()?;
+    (high.len() == 8 && low.len() == 4 && version.starts_with('7'))
+        .then(|| Timestamp::from_unix_ms(milliseconds))
 }
 
 /// Separated by spaces.

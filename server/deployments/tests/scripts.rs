@@ -1,6 +1,9 @@
 //! Runs the scripts on folders, with a stand-in for `etcdutl`. The part `hosts` runs them on real services.
 #![allow(clippy::unwrap_used)]
 
+#[path = "scripts/pods.rs"]
+mod pods;
+
 use std::{
     fs,
     os::unix::fs::{PermissionsExt as _, symlink},
@@ -15,6 +18,9 @@ use quorate_model::{
 };
 use tempfile::TempDir;
 
+/// From January and February 2026.
+const EARLIER_PLAN: &str = "019b7a00-0000-7000-8000-000000000000";
+const LATER_PLAN: &str = "019c1a00-0000-7000-8000-000000000000";
 /// Of an empty file.
 const SHA256: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 const ETCDUTL: &str = r#"case $* in
@@ -447,6 +453,16 @@ fn corrected_command_runs_and_outdates_the_restart() {
     // It may have undone the earlier one.
     assert_eq!(run("echo half; false"), "half\n");
     assert_eq!(run("echo right"), "right\n");
+}
+
+#[test]
+fn script_of_an_earlier_plan_moves_no_data_even_at_its_first_run() {
+    let machine = Machine::new(Kind::Openbao);
+    machine.run(LATER_PLAN, &Action::Empty).unwrap();
+    machine.fill("new");
+    let refusal = machine.run(EARLIER_PLAN, &Action::Empty).unwrap_err();
+    assert!(refusal.contains("A later plan"), "{refusal}");
+    machine.assert_data("data", "new");
 }
 
 #[test]

@@ -212,7 +212,9 @@ impl Job {
                 .into_iter()
                 .chain(scripts.iter().map(Script::body))
             {
-                let text = format!("# {}\n{script}", output::plain(&describe(task)));
+                // Its step is not current, so it must do nothing if somebody pastes it.
+                let title = output::plain(&describe(task));
+                let text = format!("# {title}\nif false; then # only for reading\n{script}\nfi");
                 if self.consent.json {
                     output::print_error_lines(text)
                 } else {

@@ -69,13 +69,17 @@ in_pod() {
   pod_script | namespaced exec --stdin "$target" --container "$CONTAINER" -- env "MOUNT=$MOUNT" "CONTAINER_ID=${CONTAINER_ID:-}" sh -s "$@"
 }
 
+# Takes a pod. One that cannot be read counts as ready, so that an error does not skip a check.
+is_ready() {
+  found=$(namespaced get pod "$1" --ignore-not-found --output 'jsonpath={.status.conditions[?(@.type=="Ready")].status}{.metadata.deletionTimestamp}') || return 0
+  [ "$found" = True ]
+}
+
 # The status of the StatefulSet also counts pods that are stopping, or gone already.
-# A pod that cannot be read counts as ready, so that an error does not skip the proof.
 print_ready_pod() {
   [ -n "$(of_set '{.status.readyReplicas}')" ] || return 1
   for number in $(seq 0 "$REPLICAS"); do
-    found=$(namespaced get pod "$STATEFULSET-$number" --ignore-not-found --output 'jsonpath={.status.conditions[?(@.type=="Ready")].status}{.metadata.deletionTimestamp}') || found=True
-    if [ "$found" = True ]; then
+    if is_ready "$STATEFULSET-$number"; then
       echo "$STATEFULSET-$number"
       return
     fi
@@ -302,9 +306,44 @@ check_can_stop_pods() {
   POD=$own
 }
 
+# A rebuild first moves the data of the other pods aside. Ready pods without a trace of that are a cluster that works.
+require_retired_pods() {
+  intact=
+  for number in $(seq 0 "$REPLICAS"); do
+    other=$STATEFULSET-$number
+    if [ "$other" = "$POD" ] || ! is_ready "$other"; then continue; fi
+    if [ "$(of_set "{.metadata.annotations.quorate-emptied-$number}")" = "$JOB" ] || in_pod "$other" has_begun_job 2>/dev/null; then return 0; fi
+    intact=$other
+  done
+  [ -z "$intact" ] || fail "$intact is ready, and this plan has not moved its data aside. So this step is not the current one, and nothing was changed."
+}
+
+require_scaled_down() {
+  if [ -z "$FORMER_REPLICAS" ]; then
+    fail "No recovery keeps $STATEFULSET scaled down. So this step is not the current one, and nothing was changed."
+  elif [ "$REPLICAS" -gt 1 ]; then
+    fail "$STATEFULSET has grown to $REPLICAS replicas since a recovery has scaled it down, so nothing was changed. Only if the plan still waits at this step, scale it to 1 first."
+  fi
+}
+
+# Takes the number of pods that stay. STOPPED_BY lists the jobs that have scaled down, the latest last. A rebuild
+# scales to 1 and later to 0; an undo begins with 0.
+require_current_stop() {
+  STOPPED_BY=$(of_set '{.metadata.annotations.quorate-stopped-by}')
+  case "$1 $STOPPED_BY " in
+  *" $JOB ") require_scaled_down ;;
+  *" $JOB "*) fail "A later plan has scaled $STATEFULSET. Use the scripts of that plan." ;;
+  "1 "*) require_retired_pods ;;
+  *) case $JOB in undo-*) ;; *) require_scaled_down ;; esac ;;
+  esac
+}
+
 # Takes the number of pods that stay. Kubernetes itself deletes none while a lower one is not ready.
 scale_down_for_now() {
+  require_current_stop "$1"
   scale_to "$1" "${FORMER_REPLICAS:-$REPLICAS}"
+  [ "${STOPPED_BY##* }" = "$JOB" ] ||
+    namespaced annotate statefulset "$STATEFULSET" --overwrite "quorate-stopped-by=${STOPPED_BY:+$STOPPED_BY }$JOB" >/dev/null
   number=$1 pods=
   while [ "$number" -lt "$FORMER_REPLICAS" ]; do
     pods="$pods $STATEFULSET-$number"
@@ -324,11 +363,21 @@ require_no_pod_after() {
     fail "$STATEFULSET has $REPLICAS replicas, and this would also stop the pods after $STATEFULSET-$1, which may have data that is still needed. If they have none, scale it to $(($1 + 1)) first."
 }
 
+# A removed member returns only without its data. A script leaves a record in the volume for that, but a pod with a
+# new claim may also join by itself.
+require_claim_of_plan() {
+  if [ -z "$PLANNED_AT" ] || ! is_ready "$POD"; then return 0; fi
+  created=$(namespaced get pvc "$VOLUME-$POD" --output 'jsonpath={.metadata.creationTimestamp}')
+  ! is_later "$created" "$PLANNED_AT" ||
+    fail "$POD is ready, and its claim is newer than this plan. It has joined again, so nothing was changed. To shrink $STATEFULSET, plan a new resize."
+}
+
 scale_down() {
   require_no_pod_after "$NUMBER"
   if [ "$REPLICAS" -gt "$NUMBER" ] && [ "$(of_set "{.metadata.annotations.quorate-removed-$NUMBER}")" = "$JOB" ]; then
     fail "This script has run before, and $STATEFULSET has grown since. $POD may be a member again, so nothing was changed. To shrink it, plan a new resize."
   fi
+  require_claim_of_plan
   [ "$REPLICAS" -le "$NUMBER" ] || scale_to "$NUMBER" ""
   namespaced annotate statefulset "$STATEFULSET" --overwrite "quorate-removed-$NUMBER=$JOB" >/dev/null
   delete_pod

@@ -86,6 +86,10 @@ begin_job() {
   mkdir -p "$JOB_DIR"
 }
 
+has_begun_job() {
+  [ -d "$JOB_DIR" ]
+}
+
 write_as_owner() {
   cat >"$1.new"
   mv -f "$1.new" "$1"
