@@ -31,6 +31,10 @@ pub(crate) fn script(task: &MachineTask, target: &Target<'_>, set: &StatefulSet)
         return task::unsupported();
     };
     parts.set_values(task);
+    // The task itself waits longer for a node, after it has scaled.
+    if task.is_check && matches!(task.action, MachineAction::Join { .. }) {
+        parts.client.check(&["require_node"]);
+    }
     parts.client.check(checks);
     parts.client.run(actions);
     parts.joined().build()

@@ -407,6 +407,15 @@ is_scheduled() {
   [ -n "$NODE" ]
 }
 
+# A plan removes the old member before the new one starts, so it must know first that the pod can run.
+require_node() {
+  read_pod
+  if [ -z "$POD_UID" ] || (await_condition "$POD has no node" is_scheduled 30) 2>/dev/null; then return 0; fi
+  cause=$(namespaced get pod "$POD" --ignore-not-found --output 'jsonpath={.status.conditions[0].message}')
+  fail "Kubernetes cannot schedule $POD${cause:+: $cause}
+Nothing was changed. Make room for it on a node. Only if its volume is lost for good, delete it: kubectl --namespace $NAMESPACE delete --ignore-not-found pvc/$VOLUME-$POD pod/$POD"
+}
+
 has_started() {
   ! member_responds || return 0
   case $WAITS_FOR in

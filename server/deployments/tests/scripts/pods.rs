@@ -141,3 +141,17 @@ fn rebuild_scales_down_only_in_its_turn() {
         pods.expect(&stop, &variables, words);
     }
 }
+
+#[test]
+fn check_of_a_new_member_refuses_a_pod_without_a_node() {
+    let pods = Pods::new(Some("uid-1"));
+    let join = Action::Join {
+        peers: Vec::new(),
+        is_name_chosen: false,
+    };
+    let check = in_pod(LATER_PLAN, "bao-1", join).as_check();
+    pods.expect(&check, "", "The check has passed");
+    pods.expect(&check, "STAGED_POD='||||||'", "The check has passed");
+    let cause = "cannot schedule bao-1: 0/3 nodes are available";
+    pods.expect(&check, "STAGED_POD='pod-1||||||'", cause);
+}

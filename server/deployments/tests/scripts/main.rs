@@ -1,7 +1,6 @@
 //! Runs the scripts on folders, with a stand-in for `etcdutl`. The part `hosts` runs them on real services.
 #![allow(clippy::unwrap_used)]
 
-#[path = "scripts/pods.rs"]
 mod pods;
 
 use std::{
@@ -249,7 +248,7 @@ fn failed_read_shows_no_new_process() {
               case $1 in Job) echo 7 ;; InvocationID) {invocation} ;; MainPID) {process} ;; esac
             }}
             keeps_running old",
-            include_str!("../src/systemd/service.sh")
+            include_str!("../../src/systemd/service.sh")
         );
         let status = Command::new("sh").args(["-c", &code]).status();
         status.unwrap().success()
