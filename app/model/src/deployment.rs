@@ -181,6 +181,8 @@ pub struct PodInstallation {
     pub has_rolling_update: bool,
     /// `Helm`, `ArgoCD` or `Flux`, which would undo a scaling.
     pub managed_by: Option<String>,
+    /// The UID of the StatefulSet. It is saved only if its pods have proven to be those of the cluster.
+    pub uid: Option<String>,
 }
 
 /// How a script recognizes the pods of a cluster. Their names may be the same in another Kubernetes cluster.
@@ -339,6 +341,12 @@ pub fn is_kubernetes_name(name: &str) -> bool {
 }
 
 impl Installation {
+    /// The UID of its StatefulSet, if it is a pod and the UID is known.
+    #[must_use]
+    pub fn stateful_set_uid(&self) -> Option<&str> {
+        self.pod.as_ref()?.uid.as_deref()
+    }
+
     /// The first field that is not safe in a script or on a terminal. A host or a client can report anything.
     #[must_use]
     pub fn invalid_field(&self) -> Option<&'static str> {
@@ -387,7 +395,7 @@ impl Installation {
                     is_name(&pod.container)
                         && is_name(&pod.volume)
                         && is_plain(&pod.next_image)
-                        && pod.managed_by.iter().all(is_name)
+                        && pod.managed_by.iter().chain(&pod.uid).all(is_name)
                 }),
             ),
             ("version", self.version.iter().all(is_name)),

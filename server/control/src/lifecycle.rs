@@ -95,7 +95,7 @@ impl Control {
         if let Err(error) = control.access.copy_names_from_log().await {
             tracing::error!(%error, "cannot find the names of external users");
         }
-        // Before its first use, so that it can be copied to a standby.
+        // Before its first use, so that a damaged file shows at the start.
         if let Err(error) = SecretsKey::of(&core.data_dir) {
             tracing::error!(?error, "cannot use secrets.key");
         }

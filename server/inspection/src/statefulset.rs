@@ -253,5 +253,6 @@ fn read_layout(
             .iter()
             .find(|(mark, _)| has_mark(mark))
             .map(|(_, name)| (*name).to_owned()),
+        uid: object["metadata"]["uid"].as_str().map(str::to_owned),
     })
 }

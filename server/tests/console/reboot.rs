@@ -13,6 +13,7 @@ use crate::ctl::{Ctl, exits_with, printed_command};
 
 /// The files next to it are the state of the hosts.
 const SSH: &str = r#"
+[ "$1" != -G ] || exit 0
 cd "$(dirname "$0")" || exit
 while [ "$1" != -- ]; do shift; done
 host=$2

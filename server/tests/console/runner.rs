@@ -29,10 +29,17 @@ const RESTART: &str = "restart sim --run --reason x --yes";
 
 /// The file `on-TASK` has what else happens in that task.
 const SSH: &str = r#"#!/bin/sh
+[ "$1" != -G ] || exit 0
+[ "$2" != -v ] || log=true
 while [ "$1" != -- ]; do shift; done
 export MACHINE="$2" PATH="ROOT:$PATH"
 printf '%s\n' "ssh $2 ${QUORATE_TOKEN:-} $3" >>ROOT/calls
 [ ! -e "ROOT/down-$2" ] || exit 255
+if [ -e "ROOT/denied-$2" ]; then
+  [ -z "$log" ] || echo 'debug1: Remote protocol version 2.0, remote software version OpenSSH_9.2p1'
+  echo "admin@$2: Permission denied (publickey)." >&2
+  exit 255
+fi
 case $3 in
 *report_value*|*'cat /proc/sys/kernel/random/boot_id'?) exec sh -c "$3" ;;
 *'The check has passed'*) task=check ;;
@@ -465,6 +472,16 @@ async fn printed_command_resumes_after_a_failed_script() {
     assert_ne!(second, first);
     let plan = stage.admin.json(&format!("plan show {id}")).await;
     assert_eq!(plan["steps"][1]["machine_task"]["attempt"], 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn host_that_denies_the_login_is_not_gone() {
+    let stage = Stage::new(|_| {}).await;
+    stage.write("denied-10.0.0.3", "");
+    let replace = "replace sim n3 --with n4 --run --reason x --yes --gone 10.0.0.3";
+    let printed = stage.expect(3, replace, "10.0.0.3 is not gone").await;
+    assert!(printed.contains("Permission denied"), "{printed}");
+    assert!(stage.changes().is_empty() && newest(&stage.admin).await.is_null());
 }
 
 #[tokio::test(flavor = "multi_thread")]

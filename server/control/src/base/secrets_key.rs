@@ -1,6 +1,9 @@
 //! `secrets.key` in the data directory encrypts the secrets that Quorate has to read again. The key is never in
 //! the database, so a dump has no credential.
 //!
+//! Instances on PostgreSQL have separate data directories, and must have one key. So they create no file: unless an
+//! administrator has put one there, they derive the key from the first key in `audit.key`, which they share already.
+//!
 //! The file has 32 random bytes in base64. An encrypted secret is a random nonce, followed by the ciphertext of
 //! ChaCha20-Poly1305. Read the key for each use: an administrator may put it back while Quorate runs.
 
@@ -8,9 +11,14 @@ use std::{fs::File, io, io::Read as _, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use parking_lot::Mutex;
-use quorate_database::replace_file;
+use quorate_audit_log::KEY_FILE;
+use quorate_audit_verify::note::SigningKey;
+use quorate_database::{Postgres, replace_file};
 use quorate_model::Secret;
-use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use ring::{
+    aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
+    hmac,
+};
 
 use super::secrets::random;
 use crate::{ControlError, Result};
@@ -21,12 +29,17 @@ const MAX_FILE_BYTES: u64 = 1_024;
 pub(crate) struct SecretsKey(LessSafeKey);
 
 impl SecretsKey {
-    /// Creates the key if there is none. Only the server may call this, which has the lock of `directory`.
+    /// With SQLite, creates the key if there is none. Only the server may call this, which has the lock of `directory`.
     pub(crate) fn of(directory: &Path) -> Result<Self> {
         static CREATING: Mutex<()> = Mutex::new(());
         let _alone = CREATING.lock();
         let file = directory.join(SECRETS_KEY_FILE);
         if !file.try_exists().map_err(ControlError::file(&file))? {
+            // Never with SQLite: its unencrypted backups have `audit.key`.
+            if Postgres::pointer(directory).exists() {
+                let source = directory.join(KEY_FILE);
+                return Self::derive(&source).map_err(ControlError::file(&source));
+            }
             let text = format!("{}\n", STANDARD.encode(random()?));
             replace_file(&file, text.as_bytes()).map_err(ControlError::file(&file))?;
         }
@@ -37,8 +50,21 @@ impl SecretsKey {
         let mut text = String::new();
         let mut start = File::open(file)?.take(MAX_FILE_BYTES);
         start.read_to_string(&mut text)?;
-        let bytes = STANDARD.decode(text.trim()).unwrap_or_default();
-        let key = UnboundKey::new(&CHACHA20_POLY1305, &bytes)
+        Self::from_bytes(&STANDARD.decode(text.trim()).unwrap_or_default())
+    }
+
+    /// A new signing key goes to the end of `file`, so only retiring the first one changes the result.
+    fn derive(file: &Path) -> io::Result<Self> {
+        let keys = SigningKey::all(&quorate_limits::read_text(file)?).unwrap_or_default();
+        let first = keys
+            .first()
+            .ok_or_else(|| io::Error::other("it contains no key"))?;
+        let source = hmac::Key::new(hmac::HMAC_SHA256, first.reveal().as_bytes());
+        Self::from_bytes(hmac::sign(&source, b"quorate secrets.key").as_ref())
+    }
+
+    fn from_bytes(bytes: &[u8]) -> io::Result<Self> {
+        let key = UnboundKey::new(&CHACHA20_POLY1305, bytes)
             .map_err(|_| io::Error::other("expected 32 bytes in base64"))?;
         Ok(Self(LessSafeKey::new(key)))
     }
@@ -87,6 +113,24 @@ mod tests {
         assert_eq!(key(own.path()).decrypt("bob", &encrypted), None);
         assert_eq!(key(own.path()).decrypt("anna", &encrypted[..5]), None);
         assert_eq!(key(other.path()).decrypt("anna", &encrypted), None);
+    }
+
+    #[test]
+    fn instances_on_postgresql_share_the_key_without_its_file() {
+        let instance = |seeds: &[u8]| {
+            let directory = tempfile::tempdir().unwrap();
+            let line = |seed: &u8| SigningKey::of_seed("log", [*seed; 32]).unwrap().reveal();
+            let lines: Vec<String> = seeds.iter().map(line).collect();
+            std::fs::write(directory.path().join(KEY_FILE), lines.join("\n")).unwrap();
+            std::fs::write(Postgres::pointer(directory.path()), "").unwrap();
+            let key = SecretsKey::of(directory.path()).unwrap();
+            assert!(!directory.path().join(SECRETS_KEY_FILE).exists());
+            key
+        };
+        let secret = Secret::new("a refresh token");
+        let encrypted = instance(&[1]).encrypt("anna", &secret).unwrap();
+        assert_eq!(instance(&[1, 2]).decrypt("anna", &encrypted), Some(secret));
+        assert_eq!(instance(&[2]).decrypt("anna", &encrypted), None);
     }
 
     #[test]

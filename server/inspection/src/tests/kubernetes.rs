@@ -88,7 +88,7 @@ fn missing_pod(data_dir: &str) -> Result<Installation> {
         name: "bao".to_owned(),
     });
     let objects = json!({ "items": [
-        { "metadata": { "name": "bao", "annotations": { "argocd.argoproj.io/tracking-id": "" } }, "spec": {
+        { "metadata": { "name": "bao", "uid": "u-1", "annotations": { "argocd.argoproj.io/tracking-id": "" } }, "spec": {
             "replicas": 3,
             "volumeClaimTemplates": [{ "metadata": { "name": "audit" } }, { "metadata": { "name": "raft" } }],
             "template": { "spec": { "containers": [
@@ -126,6 +126,7 @@ fn running_pod_stands_in_for_a_missing_one() {
         (found.data_dir.as_str(), found.seal.as_deref()),
         ("/raft/data", Some("transit"))
     );
+    assert_eq!(found.stateful_set_uid(), Some("u-1"));
     let pod = found.pod.unwrap();
     assert_eq!(
         [pod.container, pod.volume, pod.managed_by.unwrap()],

@@ -15,6 +15,7 @@ const NO_EXEC: &str = r#"QUORATE_KUBECTL='f() { case "$*" in *"exec --stdin"*) f
 fn pods_of_another_cluster_are_refused() {
     let lab = Lab::start(&["pods-shamir"]);
     let mut site = Site::of(&lab, ["bao"]);
+    lab.confirm_context();
     lab.run("ops", "helm install openbao /opt/lab/kubernetes/openbao --namespace staging --create-namespace && kubectl --namespace staging create secret generic openbao").success();
     lab.until("kubectl --namespace staging exec openbao-0 -- bao operator init >/dev/null");
     for job in [
@@ -57,6 +58,41 @@ fn pods_of_another_cluster_are_refused() {
     site.await_view("bao", |view| {
         command_for(view, "with your kubectl").is_none()
     });
+}
+
+/// The pods of staging show no IDs, like sealed ones with their names as IDs.
+#[test]
+fn recovery_needs_the_inspected_statefulset_or_a_typed_context() {
+    let lab = Lab::start(&["pods-auto"]);
+    let mut site = Site::of(&lab, ["bao"]);
+    lab.run("ops", INSTALL_STAGING).success();
+    lab.until("kubectl --namespace staging exec openbao-0 -- bao status -tls-skip-verify | grep Initialized");
+    let recover = one_command("recover bao --from-snapshot latest");
+    let assert_unconfirmed = |variables: &str, cause: &str| {
+        let refused = lab.run("ops", &format!("{variables} {recover}"));
+        assert!(
+            refused.code == Some(3) && refused.stdout.contains(cause),
+            "{refused:?}"
+        );
+    };
+    site.losing_writes(|site| {
+        site.take_snapshots();
+        site.lose_volumes(&["openbao-1", "openbao-2"]);
+        assert_unconfirmed(OTHER_CONTEXT, "has no record");
+        assert_unconfirmed("", "has no record");
+        lab.confirm_context();
+        site.run("recover bao");
+    });
+    site.assert_pods(3);
+
+    lab.ctl("inspect bao").success();
+    site.losing_writes(|site| {
+        site.lose_volumes(&["openbao-1", "openbao-2"]);
+        assert_unconfirmed(OTHER_CONTEXT, "that Quorate has inspected");
+        let unconfirmed = format!("QUORATE_CONTEXT= {}", one_command("recover bao"));
+        lab.run("ops", &unconfirmed).success();
+    });
+    site.assert_pods(3);
 }
 
 const INSTALL_STAGING: &str = r#"helm install openbao /opt/lab/kubernetes/openbao --namespace staging --create-namespace --set automatic=true,server.ha.replicas=1 &&
@@ -114,6 +150,7 @@ fn pods_of_a_restored_copy_are_refused() {
 fn plans_follow_a_scaling_by_helm() {
     let lab = Lab::start(&["pods-auto"]);
     let mut site = Site::of(&lab, ["bao"]);
+    lab.confirm_context();
     lab.kubectl("cordon h1 h2 h3");
     let failed = lab.run("ops", &one_command("resize bao --voters 5"));
     assert!(failed.stdout.contains("were unschedulable"), "{failed:?}");
@@ -225,6 +262,7 @@ fn assert_refused(lab: &Lab, command: &str, cause: &str) {
 fn advice_restores_the_quorum_without_a_recovery() {
     let lab = Lab::start(&["pods-shamir"]);
     let mut site = Site::of(&lab, ["bao"]);
+    lab.confirm_context();
     let volume = |pod| lab.field(&format!("pvc/data-openbao-{pod}"), ".spec.volumeName");
     let outdated = release_volume_of(&lab, "openbao-1");
     let former = volume(1);

@@ -69,6 +69,7 @@ chmod +x bin/kubectl; PATH=~/bin:$PATH"#;
 fn unobserved_restart_counts_only_for_proven_pods() {
     let lab = Lab::start(&["pods-auto"]);
     let mut site = Site::of(&lab, ["bao"]);
+    lab.confirm_context();
     let pods = || lab.field("pods", ".items[*].metadata.uid");
     let before = pods();
     let restart = format!("{HIDE_RESTARTS}; {}", one_command("restart bao"));

@@ -50,6 +50,12 @@ impl Lab {
         ))
     }
 
+    /// As a user does who has not inspected the StatefulSet.
+    pub fn confirm_context(&self) {
+        let line = "echo export QUORATE_CONTEXT=kubernetes-admin@lab >>~/.bashrc";
+        self.run("ops", line).success();
+    }
+
     /// Repeats a line on `ops` until it succeeds.
     #[track_caller]
     pub fn until(&self, line: &str) {

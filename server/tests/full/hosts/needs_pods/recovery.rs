@@ -9,6 +9,7 @@ use crate::hosts::{
 fn restores_and_recovers_from_each_pod(row: &str) {
     let lab = Lab::start(&[row]);
     let mut site = Site::of(&lab, ["bao"]);
+    lab.confirm_context();
     site.losing_writes(|site| {
         site.take_snapshots();
         site.run("recover bao --from-snapshot latest");
@@ -49,6 +50,7 @@ fn automatic_cluster_recovers_from_each_pod() {
 fn pasted_recoveries_create_the_survivor_and_can_be_undone() {
     let lab = Lab::start(&["pods-shamir"]);
     let mut site = Site::of(&lab, ["bao"]);
+    lab.confirm_context();
     site.losing_writes(|site| {
         site.lose_volumes(&PODS[..2]);
         lab.kubectl("delete pod openbao-2");
@@ -89,6 +91,7 @@ fn pasted_recoveries_create_the_survivor_and_can_be_undone() {
 fn interrupted_rebuild_returns_to_its_replicas() {
     let lab = Lab::start(&["pods-auto"]);
     let mut site = Site::of(&lab, ["bao"]);
+    lab.confirm_context();
     let rebuild = "recover bao --from-snapshot latest";
     let replicas = || lab.field("sts/openbao", ".spec.replicas");
     let interrupt_at = |count: &str| {
@@ -137,6 +140,7 @@ fn interrupted_rebuild_returns_to_its_replicas() {
 fn pods_of_a_lost_zone_cannot_return_with_their_data() {
     let lab = Lab::start(&["pods-auto"]);
     let mut site = Site::of(&lab, ["bao"]);
+    lab.confirm_context();
     // Where the lines of a real database end is random.
     let functions = include_str!("../../../../deployments/src/statefulset/pod.sh");
     lab.kubectl(&format!(
