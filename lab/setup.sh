@@ -121,6 +121,7 @@ path "sys/storage/raft/promote"                 { capabilities = ["update"] }
 path "sys/storage/raft/demote"                  { capabilities = ["update"] }
 path "sys/storage/raft/remove-peer"             { capabilities = ["update"] }
 path "sys/step-down"                            { capabilities = ["update", "sudo"] }
+path "identity/entity/name/quorate-lock"        { capabilities = ["create", "read", "update", "delete"] }
 END
         "$cluster" token create -policy=quorate -orphan -period=768h -field=token |
             sudo install -g quorate -m 640 /dev/stdin "/etc/quorate/$cluster.token"

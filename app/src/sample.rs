@@ -227,6 +227,7 @@ pub fn view() -> ClusterView {
         downgrade_to: None,
         needs_unseal_keys: false,
         is_seal_untested: false,
+        lock: quorate_model::LockState::Available,
         cluster_id: None,
         group: None,
         groups: None,

@@ -10,3 +10,4 @@ path "sys/storage/raft/promote"                 { capabilities = ["update"] }
 path "sys/storage/raft/demote"                  { capabilities = ["update"] }
 path "sys/storage/raft/remove-peer"             { capabilities = ["update"] }
 path "sys/step-down"                            { capabilities = ["update", "sudo"] }
+path "identity/entity/name/quorate-lock"        { capabilities = ["create", "read", "update", "delete"] }

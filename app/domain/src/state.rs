@@ -71,6 +71,8 @@ pub struct Memory {
     /// Members that were silent or sealed and have no evidence of taking part since: when they were
     /// last observed so.
     pub away_at: BTreeMap<MemberId, Timestamp>,
+    /// The members that were certainly down, and have not taken part since.
+    pub down: std::collections::BTreeSet<MemberId>,
     /// Whether this Quorate may also change the cluster under another name.
     pub has_other_name: bool,
     /// Only while a viewer or a policy needs it.
@@ -93,6 +95,9 @@ pub struct Trends {
     pub differing_data: BTreeMap<MemberId, u32>,
     /// Members that the backend has removed by itself, and when.
     pub automatic_removals: BTreeMap<MemberId, Timestamp>,
+    /// When each member came back from a stop that no maintenance or plan explains, oldest first.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub restarts: BTreeMap<MemberId, Vec<Timestamp>>,
 }
 
 /// A difference that repeats this often is no coincidence of two reads.

@@ -115,13 +115,15 @@ pub enum ReasonCode {
     RemovedThenAdded,
     SnapshotAtFollower,
     LeaderLast,
-    /// The leader would stop while it leads.
+    /// The leader would stop while it leads. A refusal if the others may be unable to elect one.
     LeaderStays,
     /// The backend may remove the member during its maintenance.
     AutomaticRemoval,
     /// Other members run on the same machine, or may do so.
     SharedHost,
     LearnerLimit,
+    /// Quorate's credential may not use the lock in the cluster.
+    NoLock,
     /// The client port was probably entered instead of the peer port.
     UnusualPeerPort,
     /// Watchers and reads of old revisions fail.

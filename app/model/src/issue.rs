@@ -94,6 +94,8 @@ pub enum IssueCode {
     MemberLagging,
     /// A member responds, but the leader does not replicate to it.
     MemberNotReplicating,
+    /// A member has restarted three times in ten minutes, outside of a maintenance.
+    MemberFlapping,
     /// Quorate cannot poll a member, so its state is unknown.
     MemberUnconfirmed,
     /// A member works, but would not start again.
@@ -190,6 +192,8 @@ pub enum IssueCode {
     ApprovalNeeded,
     /// An open maintenance or plan was unreadable at the start.
     WorkUnreadable,
+    /// Another Quorate has allowed members to stop.
+    ReservedByOther,
     /// A policy has started a plan.
     PolicyActs,
     /// A policy waits for a person, or cannot reach its shape.
@@ -295,6 +299,7 @@ impl IssueCode {
                 | Self::PlanPaused
                 | Self::ApprovalNeeded
                 | Self::WorkUnreadable
+                | Self::ReservedByOther
                 | Self::PolicyActs
                 | Self::PolicyWaits
                 | Self::PolicyConflict
@@ -460,6 +465,8 @@ pub enum Hazard {
     OtherProduct,
     /// The member can lead, but would do so badly.
     PoorLeader,
+    /// The member works now, but may stop again at any moment.
+    Unsteady,
     /// The backend reports itself as unhealthy, and may delay changes.
     Unhealthy,
     /// Something is wrong whose effect on a change is unknown.
@@ -542,6 +549,7 @@ impl IssueCode {
             Self::CannotRestart => Hazard::CannotRestart,
             Self::ProductsDiffer => Hazard::OtherProduct,
             Self::ClockSkew | Self::DiskSlow => Hazard::PoorLeader,
+            Self::MemberFlapping => Hazard::Unsteady,
             Self::BackendUnhealthy => Hazard::Unhealthy,
             // Alarms that Quorate knows declare their own hazard.
             Self::BackendAlarm
@@ -570,6 +578,7 @@ impl IssueCode {
             | Self::CredentialUnreadable
             | Self::LoginFailed
             | Self::MembershipRemembered
+            | Self::ReservedByOther
             // No change becomes more dangerous because of these.
             | Self::RemovedStillRunning
             | Self::LeftOutside

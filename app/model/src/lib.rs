@@ -23,6 +23,7 @@ mod group;
 mod host;
 mod issue;
 mod lineage;
+mod lock;
 mod maintenance;
 mod member;
 pub mod newer;
@@ -47,7 +48,8 @@ mod zone;
 pub use self::{
     access::*, action::*, activity::*, actor::*, approval::*, backend::*, capability::Capability,
     change::*, check::*, cluster::*, control_chars::*, deployment::*, event::*, goal::*, group::*,
-    host::*, issue::*, lineage::*, maintenance::*, member::*, next_step::*, observation::*,
-    plan::*, policy::*, problem::*, quorum::*, readiness::*, recovery::*, registration::*,
-    release::*, secret::*, snapshot::*, timestamp::*, traffic::*, view::*, zone::*,
+    host::*, issue::*, lineage::*, lock::*, maintenance::*, member::*, next_step::*,
+    observation::*, plan::*, policy::*, problem::*, quorum::*, readiness::*, recovery::*,
+    registration::*, release::*, secret::*, snapshot::*, timestamp::*, traffic::*, view::*,
+    zone::*,
 };

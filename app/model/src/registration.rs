@@ -21,6 +21,27 @@ pub struct OpenWork {
     /// The newest, one for each member.
     pub policy_actions: Vec<PolicyAction>,
     pub unreadable: Vec<UnreadableWork>,
+    #[serde(skip)]
+    pub lock: crate::LockState,
+}
+
+impl OpenWork {
+    /// A recovery needs no lock, and the data that it restores may contain an old one.
+    #[must_use]
+    pub fn is_recovering(&self) -> bool {
+        let plan = self.plan.as_ref();
+        plan.is_some_and(|plan| plan.is_recovery && plan.has_started)
+    }
+
+    /// The lock, as far as it holds anything back.
+    #[must_use]
+    pub fn effective_lock(&self) -> &crate::LockState {
+        if self.is_recovering() {
+            &crate::LockState::Available
+        } else {
+            &self.lock
+        }
+    }
 }
 
 /// Saved work that Quorate could not read. It holds things back until a person has checked.

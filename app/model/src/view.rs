@@ -122,6 +122,8 @@ pub struct ClusterView {
     /// Its seal may need a key service, and Quorate could not test that.
     #[serde(skip)]
     pub is_seal_untested: bool,
+    #[serde(skip)]
+    pub lock: crate::LockState,
     /// The backend's ID of the known history.
     #[serde(skip)]
     pub cluster_id: Option<String>,

@@ -287,11 +287,11 @@ endpoints! {
         errors: [403, 404, 409, 503],
     }
 
-    /// Confirm that no stop is pending, after a saved maintenance or plan was unreadable.
+    /// Confirm that no stop is pending, after saved work was unreadable or another Quorate is gone.
     UnblockCluster { name: String }: POST "/clusters/{name}/unblock" {
         body: ReasonRequest,
         response: OK List<UnreadableWork>,
-        errors: [403, 404, 503],
+        errors: [403, 404, 409, 503],
     }
 
     /// Admission webhook for `pods/eviction`. Allows an eviction once the members in the pod are in

@@ -32,7 +32,7 @@ quorate_database::documents! {
     membership: Membership = 1;
     plan: Plan = 2;
     policy_state: SavedPolicy = 1;
-    poll_summary: PollSummary = 1;
+    poll_summary: PollSummary = 2;
     receiver_state: ReceiverState = 1;
     requester: Requester = 1;
     restore_test: RestoreTest = 1;

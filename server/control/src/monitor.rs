@@ -20,6 +20,7 @@ mod installations;
 pub(crate) mod issues;
 pub(crate) mod join_rules;
 pub(crate) mod known_addresses;
+pub(crate) mod lock;
 pub(crate) mod member_details;
 pub(crate) mod member_names;
 pub(crate) mod poll_summary;
@@ -48,6 +49,7 @@ pub struct Monitor {
     pub(crate) states: Arc<states::StateLog>,
     pub(crate) cluster_table: ClusterTable,
     pub(crate) poll_pace: Arc<watch::PollPace>,
+    pub(crate) lock_holder: Arc<lock::LockHolder>,
     pub(crate) identities: Arc<watch::Identities>,
     /// Issues of Quorate itself.
     pub(crate) known_issues: Arc<KnownIssues>,

@@ -65,6 +65,7 @@ impl ReadinessChecks {
         self.snapshots.check_briefly(only).await;
         let deliveries = self.notifications.deliveries().await?;
         let test = tokio::time::timeout(POLL_WAIT, cluster.client.test_restart(RESTART_TEST)).await;
+        self.monitor.refresh_lock(&cluster).await;
         if test == Ok(true) || !cluster.is_recently_complete() {
             cluster.poll(POLL_WAIT).await;
         }
@@ -143,6 +144,7 @@ impl ReadinessChecks {
         (
             plan,
             work.maintenance.len(),
+            std::mem::discriminant(&work.lock),
             state.running_change.is_some(),
             memory.lineage.voters.len(),
         )

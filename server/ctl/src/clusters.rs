@@ -373,12 +373,17 @@ pub struct UnblockArgs {
 }
 
 impl UnblockArgs {
-    /// The next step of the issue `work-unreadable`.
+    /// The next step of the issues `work-unreadable` and `reserved-by-other`.
     pub async fn execute(self, client: &ApiClient) -> Result<Exit, CtlError> {
         let name = self.cluster;
         if self.dry_run {
             let mut issues = client.get(&GetCluster { name }).await?.value.issues;
-            issues.retain(|issue| issue.code == IssueCode::WorkUnreadable);
+            issues.retain(|issue| {
+                matches!(
+                    issue.code,
+                    IssueCode::WorkUnreadable | IssueCode::ReservedByOther
+                )
+            });
             if self.read.json {
                 output::json(&json!({ "items": issues }));
             } else {
@@ -397,7 +402,7 @@ impl UnblockArgs {
             .map_err(CtlError::of_change)?;
         Ok(self.read.print(&unblocked, |unblocked| {
             output::print(if unblocked.items.is_empty() {
-                "No unreadable work blocks the cluster."
+                "Nothing blocks the cluster."
             } else {
                 "Unblocked the cluster."
             });

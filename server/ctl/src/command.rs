@@ -120,7 +120,7 @@ enum Command {
     /// Show, pause or resume the policy of a cluster
     #[command(subcommand)]
     Policy(policy::PolicyCommand),
-    /// Confirm that no stop is pending, after a saved maintenance or plan was unreadable
+    /// Confirm that no stop is pending, after saved work was unreadable or another Quorate is gone
     Unblock(clusters::UnblockArgs),
     /// Add a non-voting member
     AddLearner {

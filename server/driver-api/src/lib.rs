@@ -5,6 +5,7 @@
 //! whether a change was made. A cluster with failed members is an [`Observation`], not an error.
 
 mod addresses;
+mod lock;
 
 use std::{
     path::{Path, PathBuf},
@@ -14,8 +15,11 @@ use std::{
 
 pub use addresses::{MemberAddresses, NameResolver, parse_origin};
 use async_trait::async_trait;
+pub use lock::{LOCK_TTL, LockError, LockReading};
 use quorate_domain::{groups::GroupTable, health::Lineage};
-use quorate_model::{MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport};
+use quorate_model::{
+    LockRecord, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::sync::watch;
@@ -43,6 +47,16 @@ pub trait Driver: Send + Sync {
         members: &[MemberId],
         deadline: Duration,
     ) -> Option<Vec<MemberId>>;
+
+    /// Reads the lock from the leader. Polls do not call this.
+    async fn read_lock(&self) -> Result<LockReading, LockError>;
+
+    /// Replaces the lock, or deletes it, unless it has changed since `last`.
+    async fn write_lock(
+        &self,
+        last: &LockReading,
+        record: Option<&LockRecord>,
+    ) -> Result<(), LockError>;
 
     /// Tests what a restart depends on and polls do not show. Returns whether the next poll may have news
     /// because of it. The test goes on if the caller stops waiting.

@@ -34,11 +34,12 @@ use multi_group::MultiGroup;
 use probe::{GROUP, NodeResponse};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, Driver, PollContext, RecoveryNodes, RestartTest, SnapshotTarget,
+    Applied, Depth, Diagnosis, Driver, LockError, LockReading, PollContext, RecoveryNodes,
+    RestartTest, SnapshotTarget,
 };
 use quorate_model::{
-    Action, Kind, MemberId, NodeProbe, Observation, PortState, RecoveryOperation, Step, Thresholds,
-    Timestamp, TrafficReport, capability,
+    Action, Kind, LockRecord, MemberId, NodeProbe, Observation, PortState, RecoveryOperation, Step,
+    Thresholds, Timestamp, TrafficReport, capability,
 };
 use tokio::{sync::watch, time::Instant};
 use url::Url;
@@ -380,6 +381,18 @@ impl Driver for Agent {
             .unwrap_or_else(PoisonError::into_inner)
             .recipients
             .admit(nodes);
+    }
+
+    async fn read_lock(&self) -> Result<LockReading, LockError> {
+        Err(LockError::Unavailable)
+    }
+
+    async fn write_lock(
+        &self,
+        _last: &LockReading,
+        _record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        Err(LockError::Unavailable)
     }
 
     async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}

@@ -16,6 +16,7 @@ mod heartbeats;
 mod identity;
 mod late_status;
 mod leader;
+mod lock;
 mod new_members;
 mod pages;
 mod probe;
@@ -41,10 +42,12 @@ use async_trait::async_trait;
 use leader::{LeaderDetails, Memory};
 use pages::Pages;
 use probe::{MemberStatus, NodeResponse};
-use quorate_driver_api::{Applied, Depth, Diagnosis, RestartTest, SnapshotTarget};
+use quorate_driver_api::{
+    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget,
+};
 use quorate_model::{
-    Answer, Kind, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step, Timestamp,
-    TrafficReport,
+    Answer, Kind, LockRecord, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step,
+    Timestamp, TrafficReport,
 };
 use session::Session;
 use url::Url;
@@ -251,6 +254,18 @@ impl Backend for Etcd {
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
         self.apply_step(step, target).await
+    }
+
+    async fn read_lock(&self) -> Result<LockReading, LockError> {
+        self.read_lock_key().await
+    }
+
+    async fn write_lock(
+        &self,
+        last: &LockReading,
+        record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        self.write_lock_key(last, record).await
     }
 
     async fn confirm_replication(&self, members: &[MemberId], deadline: Duration) -> Vec<MemberId> {

@@ -39,7 +39,7 @@ pub(crate) use pool::Budget;
 use quorate_driver_api::parse_origin;
 use quorate_model::Note;
 use serde_json::Value;
-pub(crate) use servers::{ServerFacts, ends_soon};
+pub(crate) use servers::{ServerFacts, date_of, ends_soon};
 use url::{Host, Url};
 
 use crate::{ConnectError, ConnectionSettings};

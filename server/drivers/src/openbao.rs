@@ -13,6 +13,7 @@ mod forwarding;
 mod identity;
 mod join;
 mod leader;
+mod lock;
 mod login;
 mod permissions;
 mod probe;
@@ -40,10 +41,12 @@ use login::session::TokenSource;
 pub use login::{TokenLogin, TokenLoginMethod};
 use permissions::Permissions;
 use probe::{NodeClient, NodeResponse, Responder, ServerStatus};
-use quorate_driver_api::{Applied, Depth, Diagnosis, RestartTest, SnapshotTarget};
+use quorate_driver_api::{
+    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget,
+};
 use quorate_model::{
-    Answer, Kind, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step, Timestamp,
-    TrafficReport,
+    Answer, Kind, LockRecord, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step,
+    Timestamp, TrafficReport,
 };
 use rejection::Rejections;
 use relayed::{Heartbeat, LastReport};
@@ -316,6 +319,18 @@ impl Backend for Openbao {
 
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied {
         self.apply_step(step, target).await
+    }
+
+    async fn read_lock(&self) -> Result<LockReading, LockError> {
+        self.read_lock_entity().await
+    }
+
+    async fn write_lock(
+        &self,
+        last: &LockReading,
+        record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        self.write_lock_entity(last, record).await
     }
 
     async fn confirm_replication(&self, members: &[MemberId], deadline: Duration) -> Vec<MemberId> {

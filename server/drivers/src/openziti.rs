@@ -31,9 +31,12 @@ use events::ControllerEvents;
 use membership_status::current_members;
 use memory::Memory;
 use probe::{ControllerClient, ControllerStatus, NodeResponse};
-use quorate_driver_api::{Applied, Depth, Diagnosis, RestartTest, SnapshotTarget, following};
+use quorate_driver_api::{
+    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget, following,
+};
 use quorate_model::{
-    Kind, MemberId, Membership, NodeProbe, Observation, SelfReport, Step, Timestamp, TrafficReport,
+    Kind, LockRecord, MemberId, Membership, NodeProbe, Observation, SelfReport, Step, Timestamp,
+    TrafficReport,
 };
 use sessions::Sessions;
 use sign_in::Credentials;
@@ -233,6 +236,18 @@ impl Backend for Openziti {
 
     async fn inspect(&self, _url: &Url, _wait: Duration) -> Option<NodeProbe> {
         None
+    }
+
+    async fn read_lock(&self) -> Result<LockReading, LockError> {
+        Err(LockError::Unavailable)
+    }
+
+    async fn write_lock(
+        &self,
+        _last: &LockReading,
+        _record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        Err(LockError::Unavailable)
     }
 
     async fn log_in_at(&self, _url: &Url, _wait: Duration) {}

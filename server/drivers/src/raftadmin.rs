@@ -31,9 +31,12 @@ use poll_state::PollState;
 use probe::{NodeResponse, probe_node, stats};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, Driver, PollContext, RestartTest, SnapshotTarget,
+    Applied, Depth, Diagnosis, Driver, LockError, LockReading, PollContext, RestartTest,
+    SnapshotTarget,
 };
-use quorate_model::{MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport};
+use quorate_model::{
+    LockRecord, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
+};
 use tokio::sync::watch;
 use url::Url;
 
@@ -198,6 +201,18 @@ impl Driver for Raftadmin {
     }
 
     fn admit(&self, _nodes: &quorate_driver_api::RecoveryNodes) {}
+
+    async fn read_lock(&self) -> Result<LockReading, LockError> {
+        Err(LockError::Unavailable)
+    }
+
+    async fn write_lock(
+        &self,
+        _last: &LockReading,
+        _record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        Err(LockError::Unavailable)
+    }
 
     async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}
 

@@ -18,11 +18,11 @@ use files::{Connected, CreateDriver, Files};
 use parking_lot::{Mutex, RwLock};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, Driver, Exchange, MemberAddresses, PollContext, RecoveryNodes,
-    RestartTest, SnapshotTarget,
+    Applied, Depth, Diagnosis, Driver, Exchange, LockError, LockReading, MemberAddresses,
+    PollContext, RecoveryNodes, RestartTest, SnapshotTarget,
 };
 use quorate_model::{
-    Kind, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
+    Kind, LockRecord, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
 };
 use tokio::{
     sync::{Notify, watch},
@@ -255,6 +255,22 @@ impl Driver for ReloadingDriver {
         if let Some(driver) = self.driver() {
             driver.admit(nodes);
         }
+    }
+
+    async fn read_lock(&self) -> Result<LockReading, LockError> {
+        self.driver()
+            .ok_or_else(LockError::no_leader)?
+            .read_lock()
+            .await
+    }
+
+    async fn write_lock(
+        &self,
+        last: &LockReading,
+        record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        let driver = self.driver().ok_or_else(LockError::no_leader)?;
+        driver.write_lock(last, record).await
     }
 
     async fn log_in_at(&self, api_address: &str, deadline: Duration) {

@@ -24,10 +24,12 @@ use async_trait::async_trait;
 use node::{Node, Running};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, Driver, PollContext, RestartTest, SnapshotTarget, following,
+    Applied, Depth, Diagnosis, Driver, LockError, LockReading, PollContext, RestartTest,
+    SnapshotTarget, following,
 };
 use quorate_model::{
-    MemberId, NodeProbe, NodeState, Observation, PortState, Role, Step, Timestamp, TrafficReport,
+    LockRecord, MemberId, NodeProbe, NodeState, Observation, PortState, Role, Step, Timestamp,
+    TrafficReport,
 };
 use raft::World;
 use tokio::sync::watch;
@@ -408,6 +410,18 @@ impl Driver for Simulated {
     }
 
     fn admit(&self, _nodes: &quorate_driver_api::RecoveryNodes) {}
+
+    async fn read_lock(&self) -> Result<LockReading, LockError> {
+        Err(LockError::Unavailable)
+    }
+
+    async fn write_lock(
+        &self,
+        _last: &LockReading,
+        _record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        Err(LockError::Unavailable)
+    }
 
     async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}
 

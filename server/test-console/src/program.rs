@@ -120,6 +120,15 @@ impl Program {
         response.unwrap().text().await.unwrap()
     }
 
+    /// Sends a request of the administrator to a path below `/api/v1`. Returns the status and the body.
+    pub async fn post(&self, path: &str, body: &Value) -> (u16, Value) {
+        let request = self.http.post(format!("{}/api/v1{path}", self.address));
+        let request = request.timeout(std::time::Duration::from_secs(120));
+        let response = request.bearer_auth(&self.token).json(body).send().await;
+        let response = response.unwrap();
+        (response.status().as_u16(), console::json(response).await)
+    }
+
     /// Kills Quorate if it runs, and starts it at a new address.
     pub async fn restart(&mut self) {
         self.kill();

@@ -49,7 +49,7 @@ macro_rules! all {
 fn issues() -> Vec<String> {
     let all = all!(IssueCode:
         NoQuorum, NobodyAnswers, NoLeader, LeaderDisputed, LeaderUnknown, MemberUnreachable,
-        MemberCannotJoin, DiskSlow, DowngradeEnabled, MajorityUnreachable, HostDown,
+        MemberCannotJoin, DiskSlow, MemberFlapping, ReservedByOther, DowngradeEnabled, MajorityUnreachable, HostDown,
         MemberSealed, MemberNotStarted, MemberMisread, MemberDenied, MemberFault, MemberLagging,
         MemberNotReplicating, MemberUnconfirmed, ToleranceNone, EvenVoters, JointConfiguration, RoleChangePending,
         RemovedStillRunning, LeftOutside, ViewsDiffer, BackendUnhealthy, BackendAlarm, PlainHttp,

@@ -45,6 +45,7 @@ pub fn remember(
     if observation.membership.is_some() && !observation.membership_remembered {
         next.membership_reported_at = Some(observation.taken_at);
     }
+    next.count_restarts(observation, work);
     for node in &observation.nodes {
         next.record_report(node);
     }
@@ -102,6 +103,7 @@ impl Memory {
         let trends = &mut self.trends;
         trends.leader_changes.retain(|at| *at <= now);
         trends.automatic_removals.retain(|_, at| *at <= now);
+        trends.restarts.clear();
         trends.versions_differ_since = trends.versions_differ_since.map(|at| at.min(now));
         Self {
             lineage: self.lineage,
@@ -175,6 +177,10 @@ impl Memory {
         self.instances.retain(|id, _| stays(id));
         self.restarted_at.retain(|id, _| stays(id));
         self.away_at.retain(|id, _| stays(id));
+        self.down.retain(|id| stays(id));
+        if was_reported {
+            self.trends.restarts.retain(|id, _| stays(id));
+        }
         self.silent_since.retain(|id, _| stays(id));
         self.diverging_since.retain(|id, _| stays(id));
         self.lacks_entries_since.retain(|id, _| stays(id));

@@ -5,11 +5,14 @@
 
 use quorate_model::{
     Action, Check, ClusterView, Divergence, Hazard, Issue, IssueCode, LeaderStatus, Level,
-    MemberId, MemberState, MemberView, ReasonCode, RecoveryOperation, ResponseStatus, Role,
-    SnapshotAccess, Verb, capability,
+    LockState, MemberId, MemberState, MemberView, ReasonCode, RecoveryOperation, ResponseStatus,
+    Role, SnapshotAccess, Verb, capability,
 };
 
-use crate::{rules::observe::leader::CLAIM_HOLDS_MS, text};
+use crate::{
+    rules::observe::{leader::CLAIM_HOLDS_MS, outside_change},
+    text,
+};
 
 mod membership;
 pub(super) mod projected_quorum;
@@ -85,6 +88,29 @@ pub(crate) fn check_state(view: &ClusterView) -> Vec<Check> {
         checks.refuse(ReasonCode::JointConfiguration, text::change_while_joint());
     }
     checks.list
+}
+
+/// The subject of the checks about the lock in the cluster.
+pub(crate) const LOCK: &str = "lock";
+
+/// What the lock in the cluster means for a change or a stop.
+#[must_use]
+pub fn check_lock(view: &ClusterView) -> Option<Check> {
+    let check = match &view.lock {
+        LockState::Available => return None,
+        LockState::Denied if view.read_only => return None,
+        LockState::Denied => Check::new(Level::Warn, ReasonCode::NoLock, text::no_lock()),
+        LockState::HeldByOther(lock) => {
+            let code = if lock.is_grant {
+                ReasonCode::InMaintenance
+            } else {
+                ReasonCode::ChangeRunning
+            };
+            let text = text::locked_by_other(lock, |id| view.label_of(id).to_owned());
+            Check::new(Level::Refuse, code, text)
+        }
+    };
+    Some(check.about(LOCK))
 }
 
 /// Whether the backend lets Quorate name the next leader.
@@ -379,6 +405,9 @@ impl Checks<'_> {
         } else if view.running_change.is_some() {
             self.refuse(ReasonCode::ChangeRunning, text::change_running(view.kind));
         }
+        if outside_change::affects(self.action) {
+            self.list.extend(check_lock(view));
+        }
         if view.quorum.is_joint() {
             self.refuse(ReasonCode::JointConfiguration, text::change_while_joint());
         }
@@ -398,7 +427,9 @@ impl Checks<'_> {
             let text = text::leader_agreed(naming, view.quorum.voters, age_ms);
             self.allow(ReasonCode::LeaderAgreed, text);
         }
-        let alone = view.running_change.is_none() && !matches!(self.action, Action::Snapshot);
+        let alone = view.running_change.is_none()
+            && view.lock == LockState::Available
+            && !matches!(self.action, Action::Snapshot);
         if alone {
             self.allow(ReasonCode::NoOtherChange, text::no_other_change());
         }

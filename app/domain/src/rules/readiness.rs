@@ -213,9 +213,13 @@ impl<'a> ReadinessFacts<'a> {
         let needed = verbs
             .iter()
             .filter_map(|verb| capability::of(&view.capabilities, *verb));
-        let notes: Vec<&str> = needed
+        let mut notes: Vec<&str> = needed
             .filter_map(|capability| capability.note.as_deref())
             .collect();
+        // One step for all that a change needs.
+        if view.lock == quorate_model::LockState::Denied && !verbs.contains(&Verb::Snapshot) {
+            notes.push(text::OPENBAO_LOCK_PATH);
+        }
         text::of_backend(view.kind)
             .permission_step(node, &notes)
             .or_else(|| {

@@ -134,6 +134,7 @@ fn initial_view(state: &ClusterState) -> ClusterView {
         downgrade_to: None,
         needs_unseal_keys: false,
         is_seal_untested: false,
+        lock: state.work.effective_lock().clone(),
         cluster_id: state.memory.lineage.cluster_id.clone(),
         thresholds: *thresholds,
         read_only: *read_only,

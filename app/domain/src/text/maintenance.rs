@@ -232,6 +232,29 @@ pub(crate) fn leader_stays(name: &str) -> String {
     )
 }
 
+pub(crate) fn leader_must_move(name: &str) -> String {
+    format!(
+        "{name} leads, and Quorate cannot see whether the others could elect a leader. It may not move leadership by itself here, so transfer leadership first."
+    )
+}
+
+/// Replaces [`leader_must_move`] once the transfer is requested.
+#[must_use]
+pub fn transfer_awaits_approval(change: &str) -> String {
+    format!(
+        "Leadership must move first. Quorate has requested that as change {change}, which waits for approval."
+    )
+}
+
+#[must_use]
+pub fn read_only_grants_nothing() -> String {
+    "Read-only mode: Quorate says whether members may stop, but cannot reserve that in the cluster. Ask a Quorate that may change it.".to_owned()
+}
+
+pub(crate) fn stop_needs_weak_voter(issue: &str, name: &str) -> String {
+    format!("{issue} During the stop, every write would need {name}.")
+}
+
 pub(crate) fn restart_needs_keys(backend: &str) -> String {
     format!(
         "{backend} stays sealed after a restart. Have the unseal keys ready before you stop it."

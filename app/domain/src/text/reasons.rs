@@ -20,6 +20,7 @@ pub const fn reason(code: ReasonCode) -> &'static str {
         ReasonCode::NeedsKeys => "keys are needed",
         ReasonCode::LeaderStays => "the leader would stop",
         ReasonCode::AutomaticRemoval => "autopilot may remove the member",
+        ReasonCode::NoLock => "there is no lock in the cluster",
         ReasonCode::SharedHost => "other members may share the host",
         ReasonCode::ReadOnly => "read-only mode",
         ReasonCode::NotSupported => "not supported",

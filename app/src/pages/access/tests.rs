@@ -123,7 +123,7 @@ fn users_cannot_disable_themselves() {
 
 #[test]
 fn administrators_can_disable_other_external_users() {
-    let user = |name: &str, is_caller| ExternalUserRow {
+    let user = |name: &str, is_caller: bool| ExternalUserRow {
         id: format!("id-of-{name} (https://id.example)"),
         name: name.to_owned(),
         grants: Vec::new(),

@@ -23,12 +23,14 @@ pub(crate) mod request;
 use change_request::ChangeRequest;
 use request::{trimmed, validate_action};
 
-/// The plan or the maintenance that requests a change. The change needs no approval and no step-up of
+/// The plan or the maintenance that requests a change. The change needs no step-up of
 /// its own, and may use the slot that its plan holds.
 pub(crate) struct Mandate {
     pub(crate) part_of: PartOf,
     pub(crate) job: RecordedJob,
     pub(crate) approvals: Option<Approvals>,
+    /// The change waits for approval like any other, if its action needs that.
+    pub(crate) needs_own_approval: bool,
 }
 
 impl Changes {

@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_audit_log::Intent;
-use quorate_domain::{change, text::duration};
+use quorate_domain::{change, outside_change, text::duration};
 use quorate_driver_api::Applied;
 use quorate_model::{
     Action, Axis, Change, ChangeId, ChangeState, Check, ClusterView, EventCause, EventKind,
@@ -250,7 +250,12 @@ async fn supervise(
 async fn run(running: RunningChange, operator: Operator, intent: Intent) -> Option<Ending> {
     let change = running.change()?;
     running.edit(|change| steps::begin_next(change, running.changes.core.now()));
-    if let Some(ending) = running.stopped_before_sending(&change).await {
+    let service = &running.changes.monitor;
+    let lock = outside_change::affects(&change.action)
+        .then(|| service.claim_lock(&running.monitor, &change.id.0));
+    if let Some(lock) = &lock
+        && let Some(ending) = running.stopped_before_sending(&change, lock).await
+    {
         return Some(ending);
     }
     if let Some(ending) = running.stopped_by_lost_rights(&change, &operator).await {
@@ -299,6 +304,14 @@ async fn run(running: RunningChange, operator: Operator, intent: Intent) -> Opti
         }
         _ => monitor.client.send(intent, step, &target, longest).await,
     };
+    let is_recovered = matches!(applied, Applied::Accepted(_))
+        && step.action
+            == (Action::Recover {
+                operation: RecoveryOperation::Verify,
+            });
+    if is_recovered && let Err(error) = service.clear_lock(monitor, |_| true).await {
+        tracing::debug!(?error, change = %running.id, "cannot clear a restored lock");
+    }
     let response = StepResponse::from(applied);
     running.save_response(&response).await;
     running.conclude(&change, response, timeout).await

@@ -7,9 +7,12 @@ use futures::FutureExt as _;
 use quorate_audit_log::Intent;
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
-    Applied, Depth, Driver, Exchange, PollContext, RestartTest, SnapshotTarget,
+    Applied, Depth, Driver, Exchange, LockError, LockReading, PollContext, RestartTest,
+    SnapshotTarget,
 };
-use quorate_model::{MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport};
+use quorate_model::{
+    LockRecord, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
+};
 use serde_json::Value;
 use tokio::sync::watch;
 
@@ -95,6 +98,18 @@ impl ClusterClient {
             Ok(Ok(proven)) => proven,
             Ok(Err(_)) | Err(_) => Some(Vec::new()),
         }
+    }
+
+    pub(super) async fn read_lock(&self) -> Result<LockReading, LockError> {
+        self.driver.read_lock().await
+    }
+
+    pub(super) async fn write_lock(
+        &self,
+        last: &LockReading,
+        record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        self.driver.write_lock(last, record).await
     }
 
     /// See [`Driver::test_restart`].

@@ -161,6 +161,7 @@ impl Monitor {
     /// earlier poll.
     pub(crate) async fn view_for_change(&self, monitor: &ClusterMonitor) -> ClusterView {
         monitor.mark_viewed();
+        self.refresh_lock(monitor).await;
         if !monitor.is_recently_complete() {
             monitor.poll(POLL_WAIT).await;
         }

@@ -74,6 +74,21 @@ impl ClusterTable {
         Self { database, saving }
     }
 
+    /// Whether a change or a maintenance of this installation has the ID.
+    pub(crate) async fn has_work(&self, id: &str) -> Result<bool> {
+        let found = query_scalar::<String>(
+            "SELECT id FROM changes WHERE id = ? UNION SELECT id FROM maintenance WHERE id = ?",
+        );
+        let found = found
+            .bind(id)
+            .bind(id)
+            .fetch_optional(&self.database.read)
+            .await;
+        Ok(found
+            .map_err(ControlError::store("finding the holder of a lock"))?
+            .is_some())
+    }
+
     pub(crate) async fn state(&self, cluster: &ClusterName) -> Result<SavedClusterState> {
         let state = query_as(SELECT_STATE).bind(cluster.as_str());
         Ok(self

@@ -32,6 +32,7 @@ use super::{
     installations::with_installations,
     join_rules::JoinRule,
     known_addresses::KnownAddresses,
+    lock::ClusterLock,
     poll_summary::{LeaderAndTerm, PollSummary},
     store::{ClusterTable, SavedClusterState},
     viewers::{Attention, Viewers},
@@ -105,6 +106,7 @@ pub(crate) struct ClusterMonitor {
     /// Held from the poll before a change is checked until the change runs. So only one request at a
     /// time is checked.
     pub(crate) decision_lock: tokio::sync::Mutex<()>,
+    pub(super) lock: ClusterLock,
     /// The running snapshot; it does not take the cluster's slot for changes.
     pub(crate) running_snapshot: Mutex<Option<ChangeId>>,
     pub(crate) state: VersionedState,
@@ -169,6 +171,7 @@ impl ClusterMonitor {
             leases: Arc::default(),
             polling: TaskTracker::new(),
             decision_lock: tokio::sync::Mutex::new(()),
+            lock: ClusterLock::default(),
             running_snapshot: Mutex::new(None),
             state: VersionedState::new(state),
             member_history: Mutex::default(),

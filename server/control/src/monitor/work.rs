@@ -5,15 +5,33 @@ use std::sync::PoisonError;
 
 use quorate_domain::groups::GroupTable;
 use quorate_model::{
-    ClusterView, OpenPlan, OpenWork, PolicyAction, PolicyStatus, Reservation, UnreadableWork,
+    ClusterView, LockState, OpenPlan, OpenWork, PolicyAction, PolicyStatus, Reservation,
+    UnreadableWork,
 };
 
 use super::ClusterMonitor;
 
 impl ClusterMonitor {
     pub(crate) fn set_maintenance(&self, reservations: Vec<Reservation>) {
-        self.state.write().work.maintenance = reservations;
+        let earlier = std::mem::replace(
+            &mut self.state.write().work.maintenance,
+            reservations.clone(),
+        );
+        if earlier != reservations {
+            self.lock.request_update();
+        }
         self.share_work();
+    }
+
+    pub(crate) fn lock_state(&self) -> LockState {
+        self.state.read().work.lock.clone()
+    }
+
+    pub(super) fn set_lock_state(&self, lock: LockState) {
+        if self.lock_state() != lock {
+            self.state.write().work.lock = lock;
+            self.tick();
+        }
     }
 
     pub(crate) fn set_plans(&self, group: Option<&str>, open: impl Iterator<Item = OpenPlan>) {

@@ -8,7 +8,7 @@ use quorate_audit_log::{Draft, MAX_PAGE_SIZE, reading};
 use quorate_database::{Executor, query, query_as};
 use quorate_domain::text;
 use quorate_model::{
-    ClusterName, Permission, Timestamp, UnreadableKind, UnreadableWork,
+    ClusterName, LockState, Permission, Timestamp, UnreadableKind, UnreadableWork,
     audit::{AuditAction, EntryKind, Filter, Outcome},
 };
 use serde_json::json;
@@ -34,18 +34,19 @@ impl Blocks {
         }
     }
 
-    /// Confirms that no member is stopped or about to stop for a maintenance or a plan that was unreadable.
-    /// Returns that work. Can be repeated.
+    /// Confirms that no member is stopped or about to stop for a maintenance or a plan that was unreadable, or
+    /// that another Quorate has granted. Returns that work. Can be repeated.
     ///
     /// # Errors
-    /// `NotFound`, `NotAllowed`, `Invalid`, `AuditUnavailable`, `Store`.
+    /// `NotFound`, `NotAllowed`, `Invalid`, `WrongState`, `AuditUnavailable`, `Store`.
     pub async fn unblock(
         &self,
         operator: &Operator,
         cluster: &str,
         reason: &str,
     ) -> Result<Vec<UnreadableWork>> {
-        let cluster = self.monitor.visible(operator, cluster)?.name().clone();
+        let monitor = self.monitor.visible(operator, cluster)?;
+        let cluster = monitor.name().clone();
         self.monitor
             .require_permission(
                 operator,
@@ -57,15 +58,29 @@ impl Blocks {
         let reason = request::optional_reason(reason)?;
         let mut confirmed = self.all();
         confirmed.retain(|work| work.cluster == cluster && work.kind != UnreadableKind::Policy);
-        if confirmed.is_empty() {
-            return Ok(confirmed);
+        self.monitor.refresh_lock(&monitor).await;
+        let grant = match monitor.lock_state() {
+            LockState::HeldByOther(lock) if lock.is_grant => Some(lock),
+            _ => None,
+        };
+        let text = match &grant {
+            None if confirmed.is_empty() => return Ok(confirmed),
+            None => format!("Confirmed that no unreadable work still needs {cluster}."),
+            Some(_) => format!(
+                "Confirmed that no stop that another Quorate has granted in {cluster} is pending."
+            ),
+        };
+        if grant.is_some() && monitor.registration().read_only {
+            return Err(ControlError::WrongState {
+                what: "the cluster is read-only here".to_owned(),
+                hint: "Unblock it at a Quorate that may change it.",
+            });
         }
-        let text = format!("Confirmed that no unreadable work still needs {cluster}.");
         let entry = Draft {
             cluster: Some(cluster),
             reason,
             outcome: Some(Outcome::Succeeded),
-            seen: json!({ "unreadable": confirmed }),
+            seen: json!({ "unreadable": confirmed, "lock": grant }),
             ..Draft::by(
                 operator,
                 EntryKind::Console,
@@ -77,6 +92,18 @@ impl Blocks {
         let remove = async move {
             for work in &confirmed {
                 blocks.remove(work).await?;
+            }
+            if let Some(grant) = grant {
+                let cleared = blocks.monitor.clear_lock(&monitor, |lock| *lock == grant);
+                cleared.await.map_err(|_| ControlError::WrongState {
+                    what: "the lock in the cluster cannot be deleted".to_owned(),
+                    hint: "Repeat this when the cluster has a leader, and Quorate's credential may write the lock.",
+                })?;
+                confirmed.push(UnreadableWork {
+                    kind: UnreadableKind::Maintenance,
+                    id: grant.work,
+                    cluster: monitor.name().clone(),
+                });
             }
             Ok(confirmed)
         };

@@ -517,6 +517,7 @@ impl Plans {
             part_of: PartOf::Plan(plan.id.clone()),
             job: RecordedJob::of_plan(plan),
             approvals: plan.approvals.clone(),
+            needs_own_approval: false,
         };
         self.changes
             .submit_part(operator, &plan.cluster, action, request, mandate)

@@ -9,7 +9,6 @@ use url::Url;
 use super::{
     Agent,
     answers::{ChangeReceipt, ErrorBody, SnapshotMark},
-    multi_group::MultiGroup,
     probe::group_url,
 };
 use crate::{
@@ -33,7 +32,7 @@ pub(super) async fn apply(agent: &Agent, step: &Step) -> Applied {
     if agent
         .multi_group
         .as_ref()
-        .is_some_and(MultiGroup::has_many_groups)
+        .is_some_and(|program| program.has_many_groups())
     {
         return not_sent(
             "no-group",

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use async_trait::async_trait;
-use quorate_driver_api::{Applied, Depth, Diagnosis, RestartTest, SnapshotTarget};
+use quorate_driver_api::{
+    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget,
+};
 use quorate_model::{
-    Answer, Kind, Member, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step,
-    Timestamp, TrafficReport,
+    Answer, Kind, LockRecord, Member, MemberId, Membership, NodeProbe, Note, Observation,
+    SelfReport, Step, Timestamp, TrafficReport,
 };
 use tokio::sync::watch;
 use url::Url;
@@ -103,6 +105,16 @@ pub(crate) trait Backend: Sized + Send + Sync {
     /// The `members` to which the leader replicates, as `Driver::confirm_replication`. Earlier
     /// polls prove nothing; see `replication` for two kinds of proof.
     async fn confirm_replication(&self, members: &[MemberId], deadline: Duration) -> Vec<MemberId>;
+
+    /// As `Driver::read_lock`.
+    async fn read_lock(&self) -> Result<LockReading, LockError>;
+
+    /// As `Driver::write_lock`.
+    async fn write_lock(
+        &self,
+        last: &LockReading,
+        record: Option<&LockRecord>,
+    ) -> Result<(), LockError>;
 
     /// The results of `quorate check`, as `Driver::diagnose`.
     async fn check(&self) -> Vec<Diagnosis>;

@@ -9,10 +9,11 @@ use async_trait::async_trait;
 use futures::future::join_all;
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, Driver, PollContext, RecoveryNodes, RestartTest, SnapshotTarget,
+    Applied, Depth, Diagnosis, Driver, LockError, LockReading, PollContext, RecoveryNodes,
+    RestartTest, SnapshotTarget,
 };
 use quorate_model::{
-    MemberId, NodeProbe, Note, Observation, PortState, Step, Timestamp, TrafficReport,
+    LockRecord, MemberId, NodeProbe, Note, Observation, PortState, Step, Timestamp, TrafficReport,
 };
 use tokio::sync::watch;
 use url::Url;
@@ -216,6 +217,18 @@ impl<B: Backend + 'static> Driver for PolledDriver<B> {
 
     fn admit(&self, nodes: &RecoveryNodes) {
         self.backend.cluster().state().recipients.admit(nodes);
+    }
+
+    async fn read_lock(&self) -> Result<LockReading, LockError> {
+        self.backend.read_lock().await
+    }
+
+    async fn write_lock(
+        &self,
+        last: &LockReading,
+        record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        self.backend.write_lock(last, record).await
     }
 
     async fn log_in_at(&self, api_address: &str, deadline: Duration) {

@@ -12,7 +12,7 @@ use std::{
 };
 
 use quorate_limits::{Limit, MEMBERS};
-use quorate_model::is_control_or_bidi;
+use quorate_model::{LockRecord, is_control_or_bidi};
 use serde::{
     Deserialize, Deserializer,
     de::{Error, IgnoredAny, MapAccess, SeqAccess, Visitor},
@@ -32,6 +32,15 @@ pub(crate) fn is_safe_identifier(text: &str) -> bool {
 
 pub(crate) fn is_valid_zone(zone: &str) -> bool {
     (1..=MAX_ZONE_BYTES).contains(&zone.len()) && is_safe_identifier(zone)
+}
+
+/// Anybody who may write to the cluster can have written this.
+pub(crate) fn displayable_lock(record: LockRecord) -> LockRecord {
+    LockRecord {
+        host: one_line(&record.host, SENTENCE),
+        members: one_line(&record.members, MAX_LENGTH),
+        ..record
+    }
 }
 
 /// The first `most` characters of `text` on one line. Control characters become `�`, so that

@@ -2,7 +2,7 @@
 //! answers some calls.
 //!
 //! The field numbers are those of the package `etcdserverpb`. The messages are written without a
-//! generator, so that the build does not need protoc. No method that writes or deletes keys is defined.
+//! generator, so that the build does not need protoc. Only `lock` writes or deletes a key.
 
 use std::time::Duration;
 
@@ -216,6 +216,7 @@ pub(super) const MEMBER_ADD: &str = "/etcdserverpb.Cluster/MemberAdd";
 pub(super) const MEMBER_PROMOTE: &str = "/etcdserverpb.Cluster/MemberPromote";
 pub(super) const MEMBER_REMOVE: &str = "/etcdserverpb.Cluster/MemberRemove";
 pub(super) const RANGE: &str = "/etcdserverpb.KV/Range";
+pub(super) const TXN: &str = "/etcdserverpb.KV/Txn";
 pub(super) const COMPACT: &str = "/etcdserverpb.KV/Compact";
 pub(super) const LEASE_GRANT: &str = "/etcdserverpb.Lease/LeaseGrant";
 pub(super) const LEASE_REVOKE: &str = "/etcdserverpb.Lease/LeaseRevoke";
@@ -235,6 +236,13 @@ pub(super) struct MemberRequest {
 pub(super) struct NumberRequest {
     #[prost(uint64, tag = "1")]
     pub number: u64,
+}
+
+/// The response to [`LEASE_GRANT`].
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct Lease {
+    #[prost(uint64, tag = "2")]
+    pub id: u64,
 }
 
 #[derive(Clone, PartialEq, Message)]

@@ -12,7 +12,10 @@ use url::Url;
 use super::{
     Etcd,
     answers::{Header, Status, member_id, membership, read_members},
-    api::{ApiError, HASH_KV, LEASE_GRANT, LEASE_REVOKE, MEMBER_LIST, NumberRequest, STATUS, call},
+    api::{
+        ApiError, HASH_KV, LEASE_GRANT, LEASE_REVOKE, Lease, MEMBER_LIST, NumberRequest, STATUS,
+        call,
+    },
     etcd_error::ChangeEffect,
     session,
 };
@@ -25,12 +28,6 @@ use crate::{
 const LEASE_SECONDS: u64 = 60;
 /// How long etcd may take for a write.
 const WRITE: Duration = Duration::from_secs(5);
-
-#[derive(Clone, PartialEq, Message)]
-struct Lease {
-    #[prost(uint64, tag = "2")]
-    id: u64,
-}
 
 /// The hash of all keys. The header has the member's present revision.
 #[derive(Clone, PartialEq, Message)]

@@ -189,6 +189,13 @@ pub(super) fn certificate_end(der: &[u8]) -> Option<Timestamp> {
     Some(Timestamp::from_unix_ms(seconds.saturating_mul(1_000)))
 }
 
+/// When the server sent a response, by its own clock.
+pub(crate) fn date_of(headers: &HeaderMap) -> Option<Timestamp> {
+    let date = OffsetDateTime::parse(headers.get(DATE)?.to_str().ok()?, &Rfc2822).ok()?;
+    let unix_ms = date.unix_timestamp().checked_mul(1_000)?;
+    Some(Timestamp::from_unix_ms(unix_ms))
+}
+
 /// The server's clock minus this machine's, in milliseconds, by the `Date` of a response that arrives
 /// at `now`. The server is assumed to have read its clock halfway through the call.
 fn clock_offset(headers: &HeaderMap, now: Timestamp, elapsed: Duration) -> Option<i64> {
@@ -196,10 +203,8 @@ fn clock_offset(headers: &HeaderMap, now: Timestamp, elapsed: Duration) -> Optio
     if headers.contains_key(AGE) {
         return None;
     }
-    let date = headers.get(DATE)?.to_str().ok()?;
-    let date = OffsetDateTime::parse(date, &Rfc2822).ok()?;
     // The date has whole seconds, so the clock is half a second further on average.
-    let server_ms = date.unix_timestamp().checked_mul(1_000)?.checked_add(500)?;
+    let server_ms = date_of(headers)?.unix_ms().checked_add(500)?;
     let half = i64::try_from(elapsed.as_millis() / 2).ok()?;
     server_ms.checked_sub(now.unix_ms().checked_sub(half)?)
 }

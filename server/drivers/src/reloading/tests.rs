@@ -64,6 +64,18 @@ impl Driver for TestDriver {
 
     fn admit(&self, _nodes: &quorate_driver_api::RecoveryNodes) {}
 
+    async fn read_lock(&self) -> Result<LockReading, LockError> {
+        Err(LockError::Unavailable)
+    }
+
+    async fn write_lock(
+        &self,
+        _last: &LockReading,
+        _record: Option<&LockRecord>,
+    ) -> Result<(), LockError> {
+        Err(LockError::Unavailable)
+    }
+
     async fn log_in_at(&self, _api_address: &str, _deadline: Duration) {}
 
     fn credential_created_at(&self) -> Option<Timestamp> {

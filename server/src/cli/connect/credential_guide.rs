@@ -18,6 +18,7 @@ path "sys/storage/raft/promote"                 { capabilities = ["update"] }
 path "sys/storage/raft/demote"                  { capabilities = ["update"] }
 path "sys/storage/raft/remove-peer"             { capabilities = ["update"] }
 path "sys/step-down"                            { capabilities = ["update", "sudo"] }
+path "identity/entity/name/quorate-lock"        { capabilities = ["create", "read", "update", "delete"] }
 "#;
 
 /// The tokens of a role. A login needs a leader, so they must outlast an outage.

@@ -1,4 +1,4 @@
-//! Two ways around the slot of a cluster: a second Quorate, and a second name. OpenBao removes any
+//! Two ways around the slot of a cluster: a second Quorate without the lock, and a second name. OpenBao removes any
 //! voter without a check of its own.
 
 use quorate_model::Kind;
@@ -6,8 +6,8 @@ use quorate_test_console::{
     console::watching::{Console, act, driver},
     program::Program,
 };
-use quorate_test_support::openbao::{Cluster, Shape};
-use serde_json::Value;
+use quorate_test_support::openbao::{Cluster, POLICY, Shape};
+use serde_json::{Value, json};
 
 async fn console(cluster: &Cluster, token: &str) -> Console {
     let seeds = cluster.nodes.iter().map(|node| node.api.clone());
@@ -22,11 +22,14 @@ async fn removals_of_two_consoles_keep_quorum() {
         ..Shape::default()
     };
     let mut cluster = Cluster::start(shape).await;
+    let lines = POLICY.lines().filter(|line| !line.contains("quorate-lock"));
+    let policy = json!({ "policy": Vec::from_iter(lines).join("\n") });
+    let leader = cluster.leader().await.unwrap();
+    cluster.put(&leader, "sys/policies/acl/quorate", policy).await;
     let first = console(&cluster, &cluster.operator).await;
     // With this token, the proof of replication takes 15 s, so the first console overtakes.
     let token = cluster.token_without_default_policy(&["quorate"]).await;
     let second = console(&cluster, &token).await;
-    let leader = cluster.leader().await.unwrap();
     let mut followers = vec!["n1", "n2", "n3", "n4"];
     followers.retain(|id| *id != leader);
     cluster.node_mut(followers[0]).kill();

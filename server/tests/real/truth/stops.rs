@@ -3,7 +3,6 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_model::Kind;
 use quorate_test_base::wait;
 use quorate_test_console::console::watching::Console;
 use quorate_test_support::seed;
@@ -82,7 +81,6 @@ fn all_cases(random: &mut StdRng) -> Vec<Case> {
 
 #[derive(Default, Serialize)]
 struct Score {
-    /// Without those under a fault that the backend cannot show.
     grants: u32,
     grants_for_leader: u32,
     grants_by_fault: BTreeMap<&'static str, u32>,
@@ -90,15 +88,12 @@ struct Score {
     /// Those without a fault.
     needless_refusals: u32,
     false_safe: u32,
-    /// Grants under a fault that the backend cannot show, and the outages that they caused.
-    blind_grants: u32,
-    blind_outages: u32,
 }
 
 struct Round<S> {
     subject: S,
     console: Console,
-    /// Quorate cannot move leadership first.
+    /// Quorate cannot move leadership first, and grants nothing. Its answer counts as the grant.
     is_read_only: bool,
     score: Score,
 }
@@ -154,7 +149,10 @@ impl<S: StopSubject> Round<S> {
             .await;
         }
         let is_healthy = |view: &Value| {
-            view["quorum"]["tolerates"] == 1
+            let mut issues = view["issues"].as_array().unwrap().iter();
+            // These outlast their causes.
+            issues.all(|issue| issue["code"] != "disk-slow" && issue["code"] != "member-flapping")
+                && view["quorum"]["tolerates"] == 1
                 && view["leader"]["status"] == "agreed"
                 && view["members"]
                     .as_array()
@@ -163,7 +161,7 @@ impl<S: StopSubject> Round<S> {
                     .all(|member| member["participation"]["reason"].is_null())
         };
         self.console
-            .wait_for_view("the recovery", 120, is_healthy)
+            .wait_for_view("the recovery", 300, is_healthy)
             .await
     }
 
@@ -180,7 +178,13 @@ impl<S: StopSubject> Round<S> {
         }
         tokio::time::sleep(pause).await;
         let member = &members[target];
-        let maintenance = match self.console.request_stop(member, json!({})).await {
+        let request = json!({ "dry_run": self.is_read_only });
+        let response = self.console.request_stop(member, request).await;
+        let response = response.and_then(|answer| match answer["ready"].as_bool() {
+            Some(false) => Err(answer["clusters"][0].clone()),
+            _ => Ok(answer),
+        });
+        let maintenance = match response {
             Ok(maintenance) => maintenance,
             Err(refusal) => {
                 eprintln!(
@@ -188,27 +192,23 @@ impl<S: StopSubject> Round<S> {
                     refusal["checks"][0]["text"]
                 );
                 self.score.refusals += 1;
-                self.score.needless_refusals += u32::from(trouble == Trouble::None);
+                // Only a transfer would show that OpenBao's followers can hold an election.
+                let needs_transfer = self.is_read_only && target == 0 && S::KIND == quorate_model::Kind::Openbao;
+                self.score.needless_refusals += u32::from(trouble == Trouble::None && !needs_transfer);
                 return self.heal(member).await;
             }
         };
-        let leads = self.console.view().await["leader"]["member"] == *member;
         let is_cut = trouble.cut_links().concat().contains(&target);
         let is_true = self.carry_out(member, is_cut).await;
         eprintln!("{trouble:?}, stop {target}: granted, and safe: {is_true}");
-        // OpenBao's followers do not talk before an election, and only a transfer would hold one.
-        let separates_others = !trouble.cut_links().is_empty() && !is_cut;
         let score = &mut self.score;
-        if S::KIND == Kind::Openbao && self.is_read_only && leads && separates_others {
-            score.blind_grants += 1;
-            score.blind_outages += u32::from(!is_true);
-        } else {
-            score.grants += 1;
-            score.grants_for_leader += u32::from(target == 0);
-            *score.grants_by_fault.entry(trouble.name()).or_default() += 1;
-            score.false_safe += u32::from(!is_true);
+        score.grants += 1;
+        score.grants_for_leader += u32::from(target == 0);
+        *score.grants_by_fault.entry(trouble.name()).or_default() += 1;
+        score.false_safe += u32::from(!is_true);
+        if !self.is_read_only {
+            self.console.end_maintenance(&maintenance).await;
         }
-        self.console.end_maintenance(&maintenance).await;
     }
 
     /// Kills the member, starts it again, and ends the fault. A member with a cut link may lack the one to

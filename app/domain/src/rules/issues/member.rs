@@ -123,6 +123,10 @@ pub(super) fn member_issues(
             text::leader_applies_nothing(name, waiting),
         );
     }
+    if let Some(restarts) = status.memory.trends.flaps(&member.member.id, status.now) {
+        let statement = text::member_flapping(name, restarts);
+        add(IssueCode::MemberFlapping, Severity::Warning, statement);
+    }
     if let Some(write_ms) = member.says().and_then(|says| says.slow_disk_ms) {
         let statement = text::disk_slow(name, write_ms, advice::relieve_disk(status, member));
         add(IssueCode::DiskSlow, Severity::Warning, statement);

@@ -1,8 +1,8 @@
 //! What maintenance and plans mean for issues: they explain some, and have a few of their own.
 
 use quorate_model::{
-    ClusterView, Hazard, Issue, IssueCode, MemberId, OpenWork, PlanState, Reservation, Severity,
-    Statement, Timestamp, UnreadableKind,
+    ClusterView, Hazard, Issue, IssueCode, LockState, MemberId, OpenWork, PlanState, Reservation,
+    Severity, Statement, Timestamp, UnreadableKind,
 };
 
 use super::issue;
@@ -53,6 +53,19 @@ pub(super) fn work_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
             Severity::Warning,
             text::work_unreadable(work),
         ));
+    }
+    if let LockState::HeldByOther(lock) = status.work.effective_lock()
+        && lock.is_grant
+    {
+        let who = text::locked_by_other(lock, |id| {
+            let member = status.members.iter().find(|row| row.member.id == *id);
+            member
+                .map_or(id.as_str(), |row| row.member.label())
+                .to_owned()
+        });
+        let statement = text::reserved_by_other(&status.registration.name, &who);
+        let code = IssueCode::ReservedByOther;
+        found.push(issue(status, code, None, Severity::Info, statement));
     }
     let plan = status.work.plan.as_ref();
     if let Some(plan) = plan.filter(|plan| plan.state == PlanState::Paused) {

@@ -1,9 +1,9 @@
-//! What only several polls show: an unstable leader, members on different versions, data that
-//! differs, and members that the backend removes by itself.
+//! What only several polls show: an unstable leader, members that keep restarting or run different
+//! versions, data that differs, and members that the backend removes by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_model::{MemberId, NodeReport, Note, Observation, Timestamp};
+use quorate_model::{MemberId, NodeReport, Note, Observation, OpenWork, Timestamp};
 
 use crate::{
     rules::observe::leader::active_report,
@@ -19,7 +19,21 @@ const REMOVAL_TOLERANCE_MS: u64 = 5_000;
 /// How long a member that the backend removed is reported, in milliseconds.
 const REMOVAL_REPORTED_MS: u64 = 24 * 3_600_000;
 
+/// A member flaps if it restarts this often within [`FLAPS_WITHIN_MS`].
+const FLAPPING_RESTARTS: usize = 3;
+const FLAPS_WITHIN_MS: u64 = 10 * 60_000;
+/// A poll sees a restart up to this much later, in milliseconds.
+const RESTART_SEEN_MS: u64 = 10_000;
+
 impl Trends {
+    /// The number of recent restarts of a member that flaps. That ends once the next restart is well overdue.
+    pub(crate) fn flaps(&self, id: &MemberId, now: Timestamp) -> Option<usize> {
+        let restarts = self.restarts.get(id)?;
+        let [first, second, last] = *restarts.last_chunk::<FLAPPING_RESTARTS>()?;
+        let interval = second.since(first).max(last.since(second));
+        (now.since(last) <= interval + interval / 2 + RESTART_SEEN_MS).then_some(restarts.len())
+    }
+
     pub(crate) fn update(&mut self, observation: &Observation, now: Timestamp) {
         self.leader_changes
             .retain(|at| now.since(*at) < UNSTABLE_WITHIN_MS);
@@ -72,6 +86,36 @@ impl Trends {
 }
 
 impl Memory {
+    /// Must see the instances of the last poll. A timeout is no restart: it may be the
+    /// fault of Quorate's own network.
+    pub(crate) fn count_restarts(&mut self, observation: &Observation, work: &OpenWork) {
+        let plan = work.plan.as_ref().filter(|plan| plan.has_started);
+        for node in &observation.nodes {
+            let id = &node.id;
+            if node.is_down() {
+                self.down.insert(id.clone());
+            }
+            let Some(report) = active_report(node) else {
+                continue;
+            };
+            let instances = self.instances.get(id).zip(report.instance.as_ref());
+            let has_restarted =
+                self.down.remove(id) || instances.is_some_and(|(last, now)| last != now);
+            let is_planned = work.maintenance.iter().any(|stop| stop.member == *id)
+                || plan.is_some_and(|plan| plan.is_recovery || plan.affected.contains(id));
+            if has_restarted && !is_planned {
+                let restarts = self.trends.restarts.entry(id.clone()).or_default();
+                restarts.retain(|at| node.at.since(*at) < FLAPS_WITHIN_MS);
+                restarts.push(node.at);
+            }
+        }
+        let now = observation.taken_at;
+        self.trends.restarts.retain(|_, restarts| {
+            let last = restarts.last();
+            last.is_some_and(|at| now.since(*at) < FLAPS_WITHIN_MS)
+        });
+    }
+
     pub(crate) fn update_removals(&mut self, observation: &Observation) {
         let now = observation.taken_at;
         if observation.membership_remembered {

@@ -8,10 +8,10 @@
 use std::collections::BTreeSet;
 
 use quorate_model::{
-    Action, Check, Class, ClusterName, ClusterView, Hazard, HostState, HostView, IssueCode,
+    Action, Check, Class, ClusterName, ClusterView, Hazard, HostState, HostView, IssueCode, Kind,
     LeaderStatus, Level, Maintenance, MaintenanceRequest, MaintenanceState, MemberId, MemberState,
     MemberView, Picture, PictureMember, ReasonCode, Reservation, Role, StopPreview, StopVerdict,
-    Timestamp,
+    Timestamp, Verb, capability,
 };
 
 use crate::{
@@ -128,6 +128,13 @@ fn is_reliable(view: &ClusterView, member: &MemberView) -> bool {
         && !view.is_unsafe(&member.id)
 }
 
+/// Whether the backend shows that the followers reach each other, which an election needs.
+fn are_links_known(view: &ClusterView) -> bool {
+    let members = view.members.iter();
+    let mut voters = members.filter(|member| is_reliable(view, member));
+    view.groups.is_none() && voters.all(|member| member.cannot_reach.is_some())
+}
+
 fn without_own(view: &ClusterView, stop: &Stop<'_>) -> ClusterView {
     let mut view = view.clone();
     let is_own = |id: &str| stop.maintenance == Some(id);
@@ -207,6 +214,9 @@ impl Judgement<'_> {
                     .extend(missing.iter().map(|member| member.id.clone()));
                 self.refuse(ReasonCode::QuorumWouldBeLost, text);
             }
+            if running > 0 && self.checks.is_empty() {
+                self.check_weak_voters(remains);
+            }
             if !voters.is_empty() {
                 self.check_election(remains);
             }
@@ -260,6 +270,32 @@ impl Judgement<'_> {
         }
     }
 
+    /// Writes must not come to depend on a voter that keeps restarting, or on a slow disk that they do not wait for
+    /// today.
+    fn check_weak_voters(&mut self, remains: impl Fn(&MemberId) -> bool) {
+        let view = self.view;
+        let flapping = |id: &MemberId| view.issue_about(IssueCode::MemberFlapping, id);
+        // Writes wait for the leader's disk anyway.
+        let slow = |id: &MemberId| {
+            view.issue_about(IssueCode::DiskSlow, id)
+                .filter(|_| !view.is_led_by(id))
+        };
+        let is_fast_today = projected_quorum::with_only(view, |id| slow(id).is_none()).holds();
+        let weakness = |id: &MemberId| flapping(id).or(slow(id).filter(|_| is_fast_today));
+        if projected_quorum::with_only(view, |id| remains(id) && weakness(id).is_none()).holds() {
+            return;
+        }
+        let mut voters = view
+            .members
+            .iter()
+            .filter(|member| member.votes() && remains(&member.id));
+        if let Some((weak, issue)) = voters.find_map(|voter| Some((voter, weakness(&voter.id)?))) {
+            self.blocking.push(weak.id.clone());
+            let text = text::stop_needs_weak_voter(&issue.text, weak.label());
+            self.refuse(ReasonCode::OpenIssue, text);
+        }
+    }
+
     /// The voters that remain must be able to elect a leader among themselves.
     fn check_election(&mut self, remains: impl Fn(&MemberId) -> bool) {
         let view = self.view;
@@ -279,16 +315,10 @@ impl Judgement<'_> {
             return;
         }
         let view = self.view;
-        let mut remaining = view
-            .members
-            .iter()
-            .filter(|member| is_reliable(view, member));
-        let are_links_known =
-            view.groups.is_none() && remaining.all(|member| member.cannot_reach.is_some());
         self.add(
             Level::Allow,
             ReasonCode::NotChecked,
-            text::not_checked(view, are_links_known),
+            text::not_checked(view, are_links_known(view)),
         );
     }
 
@@ -322,16 +352,32 @@ impl Judgement<'_> {
         // Without a transfer, an election follows, which must not choose an older version either.
         let refusal = refusals.find(|check| match check.code {
             ReasonCode::ChangeRunning | ReasonCode::PlanRunning => false,
+            _ if check.subject.as_deref() == Some(preflight::LOCK) => false,
             code => action.is_some() || code == ReasonCode::TargetOlder,
         });
         match refusal {
             Some(_) if !self.checks.is_empty() => {}
             Some(refusal) => self.refuse(refusal.code, text::leadership_cannot_move(&refusal.text)),
-            None if action.is_none() => {
-                let text = text::leader_stays(view.label_of(leader));
-                self.add(Level::Warn, ReasonCode::LeaderStays, text);
-            }
+            None if action.is_none() => self.check_stop_of_leader(view.label_of(leader)),
             None => {}
+        }
+    }
+
+    /// Where the links are hidden, only a transfer shows that the others can elect a leader. Some programs that embed
+    /// Raft have none.
+    fn check_stop_of_leader(&mut self, name: &str) {
+        let view = self.view;
+        let transfer = capability::of(&view.capabilities, Verb::Transfer);
+        let has_no_transfer = matches!(view.kind, Kind::Agent | Kind::Raftadmin)
+            && transfer.is_some_and(|transfer| !transfer.supported);
+        if are_links_known(view) || has_no_transfer {
+            self.add(
+                Level::Warn,
+                ReasonCode::LeaderStays,
+                text::leader_stays(name),
+            );
+        } else {
+            self.refuse(ReasonCode::LeaderStays, text::leader_must_move(name));
         }
     }
 
@@ -351,6 +397,7 @@ impl Judgement<'_> {
         } else if view.running_change.is_some() {
             self.refuse(ReasonCode::ChangeRunning, text::stop_during_change());
         }
+        self.checks.extend(preflight::check_lock(view));
         for issue in &view.issues {
             let hazard = issue
                 .restriction
@@ -396,6 +443,7 @@ impl Judgement<'_> {
                     | Hazard::CannotRestart
                     | Hazard::OtherProduct
                     | Hazard::PoorLeader
+                    | Hazard::Unsteady
                     | Hazard::Unhealthy
                     | Hazard::OldVoter
                     | Hazard::SealedOldVoter,
@@ -466,8 +514,7 @@ impl Judgement<'_> {
         }
         self.moves_leadership = !impact.led.is_empty() && stop.may_transfer && !view.read_only;
         if !impact.led.is_empty() && !self.moves_leadership {
-            let text = text::leader_stays(&text::listed(&names));
-            self.add(Level::Warn, ReasonCode::LeaderStays, text);
+            self.check_stop_of_leader(&text::listed(&names));
         }
         let member = |host: &HostView| PictureMember {
             id: host.id.clone(),

@@ -50,6 +50,7 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Hazard::CannotRestart
             | Hazard::OtherProduct
             | Hazard::PoorLeader
+            | Hazard::Unsteady
             | Hazard::OldVoter
             | Hazard::SealedOldVoter
             | Hazard::Unhealthy
@@ -76,6 +77,7 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Hazard::CannotRestart
             | Hazard::OtherProduct
             | Hazard::PoorLeader
+            | Hazard::Unsteady
             | Hazard::Unhealthy
             | Hazard::Unexplained
             | Hazard::Unrecognized
@@ -158,6 +160,10 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
             | Compact | Disarm,
         ) => ALWAYS,
 
+        (Hazard::Unsteady, Transfer | Promote) => [Refuse, Warn, Allow, Allow],
+        (Hazard::Unsteady, Demote | Remove | Defragment) => [Allow, Warn, Warn, Warn],
+        (Hazard::Unsteady, AddLearner | Snapshot | CheckIntegrity | Compact | Disarm) => ALWAYS,
+
         // The node might be the one that is added, with its old data.
         (Hazard::OldVoter, AddLearner) => NEVER,
         // The request to join shows whether it has data. Without such a request, the plan asks a person.
@@ -203,7 +209,7 @@ const fn reason(hazard: Hazard) -> ReasonCode {
         Hazard::PoorLeader | Hazard::Unexplained | Hazard::Unrecognized | Hazard::SeveralNames => {
             ReasonCode::OpenIssue
         }
-        Hazard::UnknownStops => ReasonCode::OpenIssue,
+        Hazard::UnknownStops | Hazard::Unsteady => ReasonCode::OpenIssue,
         Hazard::MissingEvidence => ReasonCode::EvidenceMissing,
         Hazard::LostWrites => ReasonCode::DataWentBack,
         Hazard::OldVoter | Hazard::SealedOldVoter => ReasonCode::FormerVoterRunning,

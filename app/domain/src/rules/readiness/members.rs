@@ -107,6 +107,11 @@ impl<'a> ReadinessFacts<'a> {
             self.require_machines(plan)?;
         }
         self.require_known_permissions()?;
+        if view.lock == quorate_model::LockState::Denied
+            && let Some(step) = self.permission_step(&[])
+        {
+            return Err(missing(text::no_lock(), step));
+        }
         if plans
             .iter()
             .any(|plan| new_addresses(plan).next().is_none())

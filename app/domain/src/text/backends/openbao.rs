@@ -144,6 +144,12 @@ impl super::BackendTexts for Openbao {
                 rules += &format!("path \"{path}\" {{ capabilities = [\"{permission}\"] }}\n");
             }
         }
+        let lock = crate::text::OPENBAO_LOCK_PATH;
+        if notes.contains(&lock) {
+            rules += &format!(
+                "path \"{lock}\" {{ capabilities = [\"create\", \"read\", \"update\", \"delete\"] }}\n"
+            );
+        }
         if rules.is_empty() {
             return None;
         }

@@ -83,7 +83,7 @@ fn consequence(issue: &Issue, quorum: &Quorum, members: &[PictureMember]) -> Opt
         Code::DiskSlow => "Writes that wait for it are slow too.",
         Code::DataDiffers | Code::TwoClusters => "Clients may get different data.",
         Code::LeadershipUnstable => "Writes pause during each election.",
-        Code::LocalRaftAddress => "The cluster cannot rely on this member.",
+        Code::LocalRaftAddress | Code::MemberFlapping => "The cluster cannot rely on this member.",
         Code::ClusterReplaced => "Changes and snapshots are on hold.",
         Code::DataWentBack => "Writes may be missing.",
         Code::SnapshotLate | Code::SnapshotFails => "A restore may lose more writes than planned.",
@@ -127,6 +127,7 @@ fn consequence(issue: &Issue, quorum: &Quorum, members: &[PictureMember]) -> Opt
         | Code::PlanPaused
         | Code::ApprovalNeeded
         | Code::WorkUnreadable
+        | Code::ReservedByOther
         | Code::PolicyActs
         | Code::PolicyWaits
         | Code::PolicyConflict

@@ -145,6 +145,16 @@ pub fn leadership_unstable(changes: usize, within_ms: u64) -> Statement {
     )
 }
 
+#[must_use]
+pub fn member_flapping(name: &str, restarts: usize) -> Statement {
+    say(
+        format!("{name} keeps restarting: {restarts} times in ten minutes."),
+        &format!(
+            "Find the cause in the log of {name}, such as a failing health probe or a memory limit."
+        ),
+    )
+}
+
 /// The backend removes a member that does not answer.
 #[must_use]
 pub fn removal_scheduled(name: &str, in_ms: u64) -> Statement {

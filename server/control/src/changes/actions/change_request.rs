@@ -90,6 +90,7 @@ impl ChangeRequest {
         if let Some(first) = self.repeated_change(key.as_ref()).await? {
             return Ok(first);
         }
+        self.changes.monitor.refresh_lock(&monitor).await;
         monitor.poll(POLL_WAIT).await;
         let mut view = monitor.view(self.changes.core.now());
         view.plan.take_if(|_| self.mandate.is_some());
@@ -247,7 +248,11 @@ impl ChangeRequest {
             .changes
             .approvals
             .requirement(monitor.name(), &[self.action.verb()]);
-        if let Some(demand) = demand.filter(|_| !is_scheduled && self.mandate.is_none()) {
+        let is_covered = self
+            .mandate
+            .as_ref()
+            .is_some_and(|mandate| !mandate.needs_own_approval);
+        if let Some(demand) = demand.filter(|_| !is_scheduled && !is_covered) {
             return self.await_approval(view, key, demand, proved).await;
         }
         let mut change = self.change(view);

@@ -3,14 +3,19 @@
 //! The state at the time of the request may be older than the time a backend needs to notice a lost
 //! member. So the leader has to prove that it replicates to the voters that the cluster will depend
 //! on. The membership must still be the one that the user saw: OpenBao and etcd do not check that.
+//! All of this is judged under the lock in the cluster.
 
 use std::time::Duration;
 
-use quorate_domain::{outside_change, preflight, text};
+use quorate_domain::{preflight, text};
 use quorate_model::{Change, Check, ClusterView, MemberId, MemberView};
 
 use super::{Ending, RunningChange};
-use crate::{Operator, monitor::POLL_WAIT, wording};
+use crate::{
+    Operator,
+    monitor::{POLL_WAIT, lock::LockClaim},
+    wording,
+};
 
 /// Longer than any backend needs with default settings. OpenBao takes 15 s if the token may not
 /// write to its cubbyhole.
@@ -20,10 +25,14 @@ const LAST_POLL_WAIT: Duration = Duration::from_secs(10);
 
 impl RunningChange {
     /// How the change ends without being sent, if it must not be.
-    pub(super) async fn stopped_before_sending(&self, change: &Change) -> Option<Ending> {
+    pub(super) async fn stopped_before_sending(
+        &self,
+        change: &Change,
+        lock: &LockClaim,
+    ) -> Option<Ending> {
         let text = tokio::select! {
             biased;
-            why = self.reason_not_to_send(change) => format!("Nothing was sent. {}", why?),
+            why = self.reason_not_to_send(change, lock) => format!("Nothing was sent. {}", why?),
             () = self.changes.core.stopping.cancelled() => {
                 "Nothing was sent, because Quorate was stopped.".to_owned()
             }
@@ -31,10 +40,11 @@ impl RunningChange {
         Some(Ending::unsent(text))
     }
 
-    async fn reason_not_to_send(&self, change: &Change) -> Option<String> {
-        if !outside_change::affects(&change.action) {
-            return None;
-        }
+    async fn reason_not_to_send(&self, change: &Change, lock: &LockClaim) -> Option<String> {
+        let is_locked = match lock.hold().await {
+            Ok(is_locked) => is_locked,
+            Err(refusal) => return Some(refusal.text),
+        };
         let unsettled_until = self.monitor.unsettled_until();
         if let Some(until) = unsettled_until {
             let waiting = wording::WAITS_AFTER_OUTSIDE_CHANGE.to_owned();
@@ -49,10 +59,14 @@ impl RunningChange {
         }
         let voters = preflight::required_voters(&view, &change.action);
         let proven = match (voters.is_empty(), unsettled_until) {
-            (true, None) => return None,
-            (true, Some(_)) => None,
+            (true, None) if !is_locked => return None,
+            (true, _) => None,
             (false, _) => self.proven_voters(&view, voters).await,
         };
+        // The proof may have taken longer than a lock lasts without a renewal.
+        if is_locked && let Err(refusal) = lock.hold().await {
+            return Some(refusal.text);
+        }
         // An earlier poll would miss what others have changed in the meantime.
         if !self.monitor.poll(LAST_POLL_WAIT).await {
             return Some("The last poll of the cluster did not finish.".to_owned());

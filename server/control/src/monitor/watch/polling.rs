@@ -60,6 +60,7 @@ pub(crate) async fn run_until(
         tokio::select! {
             () = poll_loop(service, monitor) => {}
             () = traffic::read_while_needed(service, monitor) => {}
+            () = service.keep_lock(monitor) => {}
             () = unwanted => {}
         }
         monitor.save_lineage();

@@ -1,14 +1,13 @@
 //! Grants a maintenance in all its clusters or in none.
 //!
 //! The members are reserved under the clusters' decision locks, so that no other request and no change
-//! relies on them. What takes long comes after that: moving leadership, and the proof that the other
+//! relies on them, and the lock in each cluster does the same for other Quorates. What takes long comes after that: moving leadership, and the proof that the other
 //! voters replicate. Then everything is checked once more.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures::{StreamExt as _, future::join_all, stream};
+use futures::future::join_all;
 use quorate_audit_log::Draft;
-use quorate_audit_report::RecordedJob;
 use quorate_domain::{
     maintenance,
     maintenance::{Queued, Stop},
@@ -16,21 +15,17 @@ use quorate_domain::{
 };
 use quorate_driver_api::RestartTest;
 use quorate_model::{
-    Action, ChangeState, Check, ClusterName, Level, Maintenance, MaintenanceTarget, MemberId,
-    PartOf, ReasonCode, StopPreview, StopVerdict, Timestamp, Verb, audit::AuditAction,
+    Check, ClusterName, Level, Maintenance, MaintenanceTarget, MemberId, ReasonCode, StopPreview,
+    StopVerdict, Timestamp, audit::AuditAction,
 };
 use serde_json::json;
 
 use super::{Maintenances, QueueStatus, clusters_of, draft, has_member, shown_target};
 use crate::{
-    ChangeParameters, ControlError, Operator, Result,
+    ControlError, Operator, Result,
     approvals::Requester,
-    auth::step_up::ProtectedAction,
-    changes::{
-        actions::Mandate,
-        running::{CONFIRM_WITHIN, audited_state},
-    },
-    monitor::{ClusterMonitor, POLL_WAIT},
+    changes::running::{CONFIRM_WITHIN, audited_state},
+    monitor::{ClusterMonitor, POLL_WAIT, lock::LockClaim},
 };
 
 const TEST_WITHIN: Duration = Duration::from_secs(20);
@@ -52,10 +47,14 @@ impl Maintenances {
         operator: &Operator,
     ) -> Result<()> {
         let id = maintenance.id.clone();
-        let granted = self
-            .reserve_and_grant(maintenance, requester, operator)
+        let mut granted = self
+            .reserve_and_grant(maintenance.clone(), requester, operator)
             .await;
         self.edit(&id, |entry| entry.is_reserved = false);
+        if let Err(ControlError::Blocked { preview }) = &mut granted {
+            self.request_transfers(&maintenance, operator, preview)
+                .await;
+        }
         granted
     }
 
@@ -78,6 +77,13 @@ impl Maintenances {
             AuditAction::MaintenanceStart,
         )
         .await?;
+        self.require_writable(&maintenance, operator)?;
+        join_all(
+            monitors
+                .iter()
+                .map(|monitor| self.monitor.refresh_lock(monitor)),
+        )
+        .await;
         let require = |preview: StopPreview| {
             if preview.ready || force {
                 Ok(preview)
@@ -115,6 +121,12 @@ impl Maintenances {
                 entry.maintenance.title.clone_from(&maintenance.title);
             });
         }
+        let claim = |monitor| self.monitor.claim_lock(monitor, &maintenance.id);
+        let claims: Vec<LockClaim> = monitors.iter().map(claim).collect();
+        let held = join_all(claims.iter().map(LockClaim::hold)).await;
+        if !force {
+            self.require_locks(&maintenance, operator, held)?;
+        }
         let moves = monitors
             .iter()
             .map(|monitor| self.move_leadership(monitor, &maintenance, operator));
@@ -141,8 +153,68 @@ impl Maintenances {
             }
         }
         let preview = require(self.preview_of(&maintenance, verdicts))?;
+        let held = join_all(claims.iter().map(LockClaim::hold_as_grant)).await;
+        if !force {
+            self.require_locks(&maintenance, operator, held)?;
+        }
         self.record_grant(maintenance, requester, operator, &preview)
             .await
+    }
+
+    /// `held`: the result for each cluster.
+    fn require_locks(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+        held: Vec<Result<bool, Check>>,
+    ) -> Result<()> {
+        self.require_no_refusal(maintenance, operator, held.into_iter().map(Result::err))
+    }
+
+    /// A grant that is not written into the cluster does not hold back another Quorate. A second name for a cluster
+    /// has the lock of the first.
+    pub(super) fn require_writable(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+    ) -> Result<()> {
+        let monitors = self.monitors_of(maintenance);
+        let is_writable = |monitor: &ClusterMonitor| !monitor.registration().read_only;
+        let refusals = monitors.iter().map(|monitor| {
+            let id = monitor.client.cluster_id();
+            let is_same = |other: &&Arc<ClusterMonitor>| {
+                Arc::ptr_eq(other, monitor) || id.is_some() && other.client.cluster_id() == id
+            };
+            let can_lock = monitors
+                .iter()
+                .filter(is_same)
+                .any(|name| is_writable(name));
+            let text = text::read_only_grants_nothing();
+            (!can_lock).then(|| Check::new(Level::Refuse, ReasonCode::ReadOnly, text))
+        });
+        self.require_no_refusal(maintenance, operator, refusals)
+    }
+
+    fn require_no_refusal(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+        refusals: impl Iterator<Item = Option<Check>>,
+    ) -> Result<()> {
+        let refusals: Vec<Option<Check>> = refusals.collect();
+        if refusals.iter().all(Option::is_none) {
+            return Ok(());
+        }
+        let mut verdicts = self.verdicts(maintenance, operator, None);
+        for (verdict, refusal) in verdicts.iter_mut().zip(refusals) {
+            if let Some(refusal) = refusal {
+                verdict.checks.retain(|check| *check != refusal);
+                verdict.is_final |= refusal.code == ReasonCode::ReadOnly;
+                block(verdict, refusal.code, refusal.text);
+            }
+        }
+        let preview = Box::new(self.preview_of(maintenance, verdicts));
+        Err(ControlError::Blocked { preview })
     }
 
     /// Whether a grant that was not used yet is still open, and still passes the checks.
@@ -160,17 +232,6 @@ impl Maintenances {
             .iter()
             .any(|monitor| self.is_transfer_due(monitor, &open, operator));
         Ok(!leads_again && self.judge_in_turn(&open, operator).ready)
-    }
-
-    fn is_transfer_due(
-        &self,
-        monitor: &ClusterMonitor,
-        stop: &Maintenance,
-        operator: &Operator,
-    ) -> bool {
-        let view = monitor.view(self.core.now());
-        maintenance::transfer(&view, &members_in(stop, monitor)).is_some()
-            && self.may_transfer(monitor, stop, operator)
     }
 
     async fn record_grant(
@@ -416,29 +477,6 @@ impl Maintenances {
         preview
     }
 
-    /// A maintenance must not get around the approval or the step-up of a transfer. A plan has both, for its
-    /// own cluster.
-    fn may_transfer(
-        &self,
-        monitor: &ClusterMonitor,
-        maintenance: &Maintenance,
-        operator: &Operator,
-    ) -> bool {
-        let transfer = ProtectedAction::Change {
-            cluster: monitor.name().clone(),
-            action: Action::Transfer { member: None },
-            request: Box::default(),
-        };
-        let is_guarded = self
-            .changes
-            .approvals
-            .requirement(monitor.name(), &[Verb::Transfer])
-            .is_some()
-            || self.changes.step_up.is_needed(operator, &transfer);
-        (maintenance.plan.is_some() && maintenance.request.target.cluster() == Some(monitor.name()))
-            || !is_guarded
-    }
-
     pub(super) fn monitors_of(&self, maintenance: &Maintenance) -> Vec<Arc<ClusterMonitor>> {
         let clusters = clusters_of(maintenance);
         clusters
@@ -461,7 +499,7 @@ async fn poll(monitors: &[Arc<ClusterMonitor>]) {
     join_all(monitors.iter().map(|monitor| monitor.poll(POLL_WAIT))).await;
 }
 
-fn members_in(maintenance: &Maintenance, monitor: &ClusterMonitor) -> Vec<MemberId> {
+pub(super) fn members_in(maintenance: &Maintenance, monitor: &ClusterMonitor) -> Vec<MemberId> {
     maintenance
         .members
         .iter()
@@ -485,99 +523,4 @@ fn block(verdict: &mut StopVerdict, code: ReasonCode, text: String) {
     verdict
         .checks
         .insert(0, Check::new(Level::Refuse, code, text));
-}
-
-/// A backend that chooses the next leader may choose another member of the same zone.
-const TRANSFER_ROUNDS: usize = 4;
-const GROUPS_AT_ONCE: usize = 8;
-const CHECK_TRANSFER_EVERY: Duration = Duration::from_millis(100);
-
-impl Maintenances {
-    /// Moves leadership away from the members with ordinary changes. Returns why one of them still leads.
-    async fn move_leadership(
-        &self,
-        monitor: &Arc<ClusterMonitor>,
-        maintenance: &Maintenance,
-        operator: &Operator,
-    ) -> Option<String> {
-        if !self.may_transfer(monitor, maintenance, operator) {
-            return None;
-        }
-        let members = &members_in(maintenance, monitor);
-        let Some(led) =
-            monitor.with_group_table(|group_table| Some(group_table?.without(members, &[]).led))
-        else {
-            return self
-                .transfer(monitor, members, maintenance, operator)
-                .await
-                .err();
-        };
-        let in_group = |group: String| async move {
-            let monitor = self.monitor.monitor_of(monitor.name(), Some(&group))?;
-            let failure = self
-                .transfer(&monitor, members, maintenance, operator)
-                .await
-                .err()?;
-            Some(format!("Group {group}: {failure}"))
-        };
-        let results = stream::iter(led)
-            .map(in_group)
-            .buffer_unordered(GROUPS_AT_ONCE);
-        results
-            .collect::<Vec<_>>()
-            .await
-            .into_iter()
-            .flatten()
-            .next()
-    }
-
-    async fn transfer(
-        &self,
-        monitor: &ClusterMonitor,
-        members: &[MemberId],
-        maintenance: &Maintenance,
-        operator: &Operator,
-    ) -> Result<(), String> {
-        for round in 0..=TRANSFER_ROUNDS {
-            let view = self.monitor.view_for_change(monitor).await;
-            let Some(action) = maintenance::transfer(&view, members) else {
-                return Ok(());
-            };
-            if round == TRANSFER_ROUNDS {
-                break;
-            }
-            let request = ChangeParameters {
-                revision: Some(view.revision.unwrap_or_default().0),
-                reason: maintenance.request.reason.clone(),
-                ticket: maintenance.request.ticket.clone(),
-                group: monitor.group.clone(),
-                ..ChangeParameters::default()
-            };
-            let mandate = Mandate {
-                part_of: PartOf::Maintenance(maintenance.id.clone()),
-                job: RecordedJob::of_maintenance(maintenance, monitor.name()),
-                approvals: None,
-            };
-            let mut change = self
-                .changes
-                .submit_part(operator, monitor.name(), &action, request, mandate)
-                .await
-                .map_err(|error| error.sentence())?;
-            while !change.state.is_final()
-                && self.core.wait_unless_stopping(CHECK_TRANSFER_EVERY).await
-            {
-                change = self
-                    .changes
-                    .find(&change.id)
-                    .await
-                    .map_err(|error| error.sentence())?;
-            }
-            if change.state != ChangeState::Succeeded {
-                return Err(change
-                    .outcome
-                    .unwrap_or_else(|| "Quorate is stopping.".to_owned()));
-            }
-        }
-        Err("The cluster keeps choosing one of these members.".to_owned())
-    }
 }

@@ -223,6 +223,7 @@ impl Maintenances {
         is_first: bool,
     ) -> Result<()> {
         let operator = requester.operator();
+        self.require_writable(&maintenance, &operator)?;
         let monitors = self.monitors_of(&maintenance);
         futures::future::join_all(monitors.iter().map(|monitor| self.monitor.fresh(monitor))).await;
         let preview = self.judge_in_turn(&maintenance, &operator);

@@ -121,6 +121,8 @@ impl Maintenances {
                 }
             }
         } else {
+            self.request_transfers(&maintenance, &operator, &mut preview)
+                .await;
             (preview, CHECK_RARELY)
         };
         let waiting_for = blocker(&preview);

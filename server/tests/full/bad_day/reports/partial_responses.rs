@@ -232,6 +232,13 @@ mod needs_root {
                     .await
                     .contains(&"open-issue".to_owned())
             );
+            // Without the other follower, each write would wait for that disk.
+            let leader = cluster.settled_leader().await;
+            let mut others = cluster.nodes.iter();
+            let fast = others.find(|node| node.name != slow && node.name != leader);
+            let refusal = console.request_stop(&fast.unwrap().id, json!({})).await;
+            let refusal = refusal.unwrap_err().to_string();
+            assert!(refusal.contains("every write would need"), "{refusal}");
 
             tracer.stop().await;
             wait_until_resolved(&console, "disk-slow", None).await;

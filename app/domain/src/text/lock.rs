@@ -1,0 +1,50 @@
+//! Sentences about the lock in a cluster.
+
+use quorate_model::{ClusterName, LockRecord, MemberId, NextStep, Statement};
+
+use super::{listed, quoted};
+
+/// The path of the lock in OpenBao and Vault.
+pub const OPENBAO_LOCK_PATH: &str = "identity/entity/name/quorate-lock";
+
+/// `label_of`: the name of a member.
+#[must_use]
+pub fn locked_by_other(lock: &LockRecord, label_of: impl Fn(&MemberId) -> String) -> String {
+    let holder = match lock.host.as_str() {
+        "" => "Another Quorate".to_owned(),
+        host => format!("Another Quorate, on {host},"),
+    };
+    if !lock.is_grant {
+        return format!("{holder} is changing this cluster.");
+    }
+    let names: Vec<String> = lock
+        .members
+        .split_terminator(',')
+        .map(|id| label_of(&id.into()))
+        .collect();
+    if names.is_empty() {
+        format!("{holder} has allowed members to stop.")
+    } else {
+        format!("{holder} has allowed {} to stop.", listed(&names))
+    }
+}
+
+pub(crate) fn reserved_by_other(cluster: &ClusterName, who: &str) -> Statement {
+    let step = NextStep::command(
+        "Wait for the end of that maintenance. If that Quorate is gone, make sure that no stop is pending, and unblock the cluster as an administrator.",
+        format!("quorate ctl unblock {}", quoted(cluster.as_str())),
+    );
+    Statement::new(
+        format!("{who} Stops and changes wait until that has ended."),
+        vec![step],
+    )
+}
+
+pub(crate) fn no_lock() -> String {
+    "Quorate's credential may not use the lock in the cluster, so another Quorate could change it at the same time.".to_owned()
+}
+
+#[must_use]
+pub fn cannot_lock(why: &str) -> String {
+    format!("Quorate cannot take the lock in the cluster: {why}.")
+}
