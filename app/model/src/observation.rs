@@ -68,6 +68,17 @@ impl Observation {
         })
     }
 
+    /// Of the nodes that report anything about theirs.
+    #[must_use]
+    pub fn setups(&self) -> BTreeMap<MemberId, MemberSetup> {
+        self.nodes
+            .iter()
+            .filter_map(|node| Some((&node.id, &node.says.as_ref()?.setup)))
+            .filter(|(_, setup)| **setup != MemberSetup::default())
+            .map(|(id, setup)| (id.clone(), setup.clone()))
+            .collect()
+    }
+
     /// The longest election timeout that a member reports, or 0. A wrong report counts for a minute at most.
     pub fn election_timeout_ms(&self) -> u64 {
         let reported = self
@@ -216,6 +227,29 @@ pub struct SelfReport {
     /// The program and its arguments for offline recovery on its machine; empty if it publishes none.
     #[serde(default)]
     pub recovery_command: Vec<String>,
+    #[serde(default)]
+    pub setup: MemberSetup,
+}
+
+/// How an etcd member is set up, as far as upgrades and recoveries depend on it. `None` is unknown.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberSetup {
+    /// Also unknown while the v2 API is off, because the data stays.
+    pub v2_store: Option<V2Store>,
+    pub has_authentication: Option<bool>,
+    /// The names of those on its command line.
+    pub experimental_flags: Option<Vec<String>>,
+}
+
+/// The store behind etcd's v2 API. A member keeps it outside its database, so no snapshot contains it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum V2Store {
+    HasData,
+    /// The v2 API is on, and lists no keys.
+    Empty,
+    /// The member's version keeps no data of clients there.
+    Removed,
 }
 
 /// The size of a member's store, in bytes.

@@ -26,6 +26,7 @@ mod recovery;
 mod replication;
 mod report;
 mod session;
+mod setup;
 mod silence;
 mod snapshot;
 mod survey;
@@ -69,6 +70,7 @@ pub struct Etcd {
     api: Arc<Api>,
     pages: Pages,
     survey: Background<survey::Survey>,
+    setups: setup::Setups,
     new_members: Background<Vec<Note>>,
     last_statuses: late_status::LastStatuses,
     session: Arc<Session>,
@@ -86,6 +88,7 @@ impl Etcd {
             new_members: Background::default(),
             last_statuses: late_status::LastStatuses::default(),
             survey: Background::default(),
+            setups: setup::Setups::default(),
             cluster: Cluster::new(&connection, Preference::Confirmed, Memory::default())?,
             session: Arc::new(Session::new(&connection)),
         })
@@ -239,6 +242,7 @@ impl Backend for Etcd {
     fn complete(&self, poll: &Poll<'_, Self>, observation: &mut Observation) {
         report::complete(poll, observation);
         survey::report(&self.survey.value(), observation);
+        self.setups.report(observation);
         leader::mark_shared(poll, observation);
         observation.capabilities = self.session.capabilities();
         let note = self.session.notes();
@@ -274,9 +278,13 @@ impl Backend for Etcd {
 
     fn start_slow_readings(&self) {
         self.renew_survey(survey::READ_EVERY);
+        self.renew_v2_stores(survey::READ_EVERY);
     }
 
     async fn test_restart(&self, test: RestartTest) -> bool {
+        if matches!(test, RestartTest::Preview { .. }) {
+            self.read_setups().await;
+        }
         self.survey.finish().await;
         let leader = self.cluster.state().leader.clone();
         match test {

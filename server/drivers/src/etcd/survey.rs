@@ -61,8 +61,8 @@ type AllMetrics = BTreeMap<MemberId, Metrics>;
 
 /// `GET /debug/vars`
 #[derive(Deserialize)]
-struct CommandLine {
-    cmdline: Vec<String>,
+pub(super) struct CommandLine {
+    pub cmdline: Vec<String>,
 }
 
 struct Surveyor {
