@@ -98,6 +98,9 @@ pub struct Trends {
     /// When each member came back from a stop that no maintenance or plan explains, oldest first.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub restarts: BTreeMap<MemberId, Vec<Timestamp>>,
+    /// A member has shown data in etcd's v2 store, and none has shown since that it is gone.
+    #[serde(default)]
+    pub has_v2_data: bool,
 }
 
 /// A difference that repeats this often is no coincidence of two reads.

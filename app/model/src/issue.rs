@@ -152,6 +152,8 @@ pub enum IssueCode {
     LeadershipUnstable,
     /// etcd is prepared to go back one minor version.
     DowngradeEnabled,
+    /// etcd has data in its v2 store, which no snapshot contains.
+    V2Store,
     /// Autopilot is going to remove a silent member.
     RemovalScheduled,
     /// Autopilot has removed a member.
@@ -289,6 +291,7 @@ impl IssueCode {
                 | Self::RateLimited
                 | Self::VersionsDiffer
                 | Self::DowngradeEnabled
+                | Self::V2Store
                 | Self::RemovedAutomatically
                 | Self::RegisteredTwice
                 | Self::SourceFailed
@@ -572,6 +575,7 @@ impl IssueCode {
             | Self::RoleChangePending
             | Self::VersionsDiffer
             | Self::DowngradeEnabled
+            | Self::V2Store
             | Self::StoreNearlyFull
             | Self::MissingPermission
             | Self::CredentialEnded

@@ -229,6 +229,21 @@ impl Cluster {
         true
     }
 
+    /// Writes a key through the v2 API, and waits until all members have it.
+    pub async fn put_v2(&self, name: &str, key: &str) {
+        let url = format!("{}/v2/keys/{key}?value=1", self.node(name).client);
+        let response = self.http.put(url).send().await.unwrap();
+        assert!(response.status().is_success(), "{response:?}");
+        self.wait_until_applied(name).await;
+    }
+
+    /// Whether a member serves this key through the v2 API.
+    pub async fn has_v2_key(&self, name: &str, key: &str) -> bool {
+        let url = format!("{}/v2/keys/{key}", self.node(name).client);
+        let response = self.http.get(url).send().await;
+        response.is_ok_and(|response| response.status().is_success())
+    }
+
     /// Runs `etcdctl` and returns its JSON output.
     pub async fn etcdctl(&self, arguments: &[&str]) -> Value {
         let program = self.shape.version.etcdctl();

@@ -4,6 +4,7 @@ mod approval;
 mod documented;
 mod rebuild;
 mod survivor;
+mod v2_store;
 
 use quorate_test_base::wait;
 use quorate_test_support::etcd::{Cluster, Shape, Version};

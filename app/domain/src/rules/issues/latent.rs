@@ -1,4 +1,5 @@
-//! Faults that do no harm while everything runs, and stop the cluster at the next election or restart.
+//! Faults that do no harm while everything runs, and stop the cluster at the next election, restart or
+//! recovery.
 
 use quorate_model::{
     Hazard, Issue, IssueCode, JoinObstacle, Kind, MemberId, NextStep, PeerAddress, Severity,
@@ -21,6 +22,10 @@ const DNS_CACHE_MS: u64 = 40_000;
 pub(super) fn latent_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
     broken_links(status, found);
     found.extend(mixed_products(status));
+    if status.memory.trends.has_v2_data {
+        let (code, statement) = (IssueCode::V2Store, text::v2_store_has_data());
+        found.push(issue(status, code, None, Severity::Warning, statement));
+    }
 }
 
 fn broken_links(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {

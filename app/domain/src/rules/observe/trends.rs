@@ -1,9 +1,9 @@
 //! What only several polls show: an unstable leader, members that keep restarting or run different
-//! versions, data that differs, and members that the backend removes by itself.
+//! versions, data that differs or that no snapshot contains, and members that the backend removes by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_model::{MemberId, NodeReport, Note, Observation, OpenWork, Timestamp};
+use quorate_model::{MemberId, NodeReport, Note, Observation, OpenWork, Timestamp, V2Store};
 
 use crate::{
     rules::observe::leader::active_report,
@@ -39,6 +39,20 @@ impl Trends {
             .retain(|at| now.since(*at) < UNSTABLE_WITHIN_MS);
         self.update_versions(observation);
         self.compare_data(observation);
+        self.update_v2_data(observation);
+    }
+
+    /// A recovery needs this when no member responds any more, so only evidence ends it. A member
+    /// without a leader is none: it may lack the data that the others had.
+    fn update_v2_data(&mut self, observation: &Observation) {
+        let reports = || observation.nodes.iter().filter_map(active_report);
+        if reports().any(|report| report.setup.v2_store == Some(V2Store::HasData)) {
+            self.has_v2_data = true;
+        } else if reports()
+            .any(|report| report.setup.v2_store.is_some() && report.names_leader.is_some())
+        {
+            self.has_v2_data = false;
+        }
     }
 
     fn update_versions(&mut self, observation: &Observation) {
@@ -147,4 +161,29 @@ impl Memory {
 fn data_revision(report: &NodeReport) -> Option<(&MemberId, u64, u64)> {
     let reported = active_report(report)?;
     Some((&report.id, reported.applied_index?, reported.data_revision?))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_model::IssueCode;
+
+    use super::*;
+    use crate::test_cluster::TestCluster;
+
+    #[test]
+    fn v2_data_is_remembered_until_a_member_with_a_leader_lacks_it() {
+        let has_issue_after = |store: Option<V2Store>, leader: Option<&str>| {
+            let view = TestCluster::voters(3)
+                .says("n2", |says| says.setup.v2_store = Some(V2Store::HasData))
+                .poll()
+                .says("n2", |says| says.setup.v2_store = store)
+                .names("n2", leader)
+                .view();
+            view.issue(IssueCode::V2Store).is_some()
+        };
+        assert!(has_issue_after(None, Some("n1")));
+        assert!(has_issue_after(Some(V2Store::Empty), None));
+        assert!(!has_issue_after(Some(V2Store::Empty), Some("n1")));
+        assert!(!has_issue_after(Some(V2Store::Removed), Some("n1")));
+    }
 }

@@ -137,6 +137,11 @@ impl<'a> ReadinessFacts<'a> {
         if view.kind.recovery_procedure() == RecoveryProcedure::Unsupported {
             return Err(Gap::NotApplicable(words::cannot_restore(view)));
         }
+        if let Some(issue) = view.issue(IssueCode::V2Store)
+            && let Some(step) = issue.next_steps.first()
+        {
+            return Err(missing(issue.text.clone(), step.clone()));
+        }
         self.require_downloads()?;
         self.require_recent_poll()?;
         // What else is missing must show before the first snapshot exists.

@@ -112,6 +112,7 @@ fn consequence(issue: &Issue, quorum: &Quorum, members: &[PictureMember]) -> Opt
         | Code::StoreNearlyFull
         | Code::VersionsDiffer
         | Code::DowngradeEnabled
+        | Code::V2Store
         | Code::RemovalScheduled
         | Code::RemovedAutomatically
         | Code::CredentialUnreadable

@@ -82,6 +82,17 @@ pub(crate) fn forces_new_cluster(name: &str) -> Statement {
     )
 }
 
+pub(crate) fn v2_store_has_data() -> Statement {
+    say(
+        "The v2 store of etcd has data. No snapshot contains it, so Quorate can neither recover this cluster nor upgrade it to 3.6.",
+        "Move its clients and their data to the v3 API; Patroni has the section etcd3 for that. Then delete each top-level key with `ETCDCTL_API=2 etcdctl rm --recursive KEY`. Quorate sees the result only while a member runs with enable-v2.",
+    )
+}
+
+pub(crate) fn recovery_loses_v2_store() -> String {
+    "The v2 store of etcd has data, and a recovery by Quorate would lose all of it. Bring voters back, or follow \"etcd: keep the v2 store\" in the recovery runbook.".to_owned()
+}
+
 pub(crate) fn products_differ(names: &[&str], other: Kind, leading: Kind) -> Statement {
     let verb = if names.len() == 1 { "runs" } else { "run" };
     let names = listed(names);

@@ -16,11 +16,14 @@ pub fn options(situation: &RecoverySituation<'_>) -> RecoveryOptions {
     let view = situation.view;
     let lineage = &situation.state.memory.lineage;
     let survivors = survivors::of(situation);
-    let is_supported = match view.kind.recovery_procedure() {
+    let has_procedure = match view.kind.recovery_procedure() {
         RecoveryProcedure::Unsupported => false,
         RecoveryProcedure::ProgramCommand => has_own_command(situation),
         RecoveryProcedure::SingleSealedNode | RecoveryProcedure::RebuildVoters => true,
     };
+    // Each method copies only the database, whether from a survivor or from a snapshot.
+    let has_v2_data = situation.state.memory.trends.has_v2_data;
+    let is_supported = has_procedure && !has_v2_data;
     let seen = lineage.highest.and_then(|highest| highest.index);
     let applied = survivors
         .iter()
@@ -59,6 +62,8 @@ pub fn options(situation: &RecoverySituation<'_>) -> RecoveryOptions {
     RecoveryOptions {
         text: if is_supported {
             text::recovery_situation(view, has_leader)
+        } else if has_v2_data {
+            text::recovery_loses_v2_store()
         } else {
             text::of_backend(view.kind).without_recovery_plan(view)
         },
