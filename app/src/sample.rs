@@ -228,6 +228,7 @@ pub fn view() -> ClusterView {
         needs_unseal_keys: false,
         is_seal_untested: false,
         lock: quorate_model::LockState::Available,
+        setups: std::collections::BTreeMap::new(),
         cluster_id: None,
         group: None,
         groups: None,

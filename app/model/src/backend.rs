@@ -147,7 +147,19 @@ pub enum UpgradePath {
     ByMinorVersion {
         /// The first major and minor version that can prepare its data for the minor version before it.
         downgrades_since: (u64, u64),
+        /// What the upgrade guide of each major and minor version requires.
+        conditions: &'static [((u64, u64), UpgradeCondition)],
     },
+}
+
+/// What must hold before a rolling upgrade to the next minor version.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpgradeCondition {
+    /// All members run at least this patch release.
+    Patch(u64),
+    NoAuthentication,
+    NoV2Store,
+    NoExperimentalFlags,
 }
 
 /// The timing of a backend, what its reports prove, and where its snapshots are.
@@ -280,6 +292,13 @@ impl Kind {
                 learners: Learners::OneAtATime,
                 upgrades: UpgradePath::ByMinorVersion {
                     downgrades_since: (3, 6),
+                    conditions: &[
+                        ((3, 5), UpgradeCondition::NoAuthentication),
+                        ((3, 6), UpgradeCondition::Patch(32)),
+                        ((3, 6), UpgradeCondition::NoV2Store),
+                        ((3, 7), UpgradeCondition::Patch(11)),
+                        ((3, 7), UpgradeCondition::NoExperimentalFlags),
+                    ],
                 },
                 client_port: Some(ETCD_CLIENT_PORT),
             },

@@ -1,13 +1,15 @@
 //! The view of a cluster for readers: the JSON of REST, of the event stream and of the page.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Capability, ChangeId, ClusterName, GroupsView, Issue, IssueCode, Kind, LagSource, Leader,
-    LeaderStatus, Level, MemberId, MemberState, OpenPlan, Participation, PictureMember,
-    PolicyStatus, Quorum, Readiness, Reads, ReasonCode, Reservation, ResponseStatus, Revision,
-    Role, SnapshotStatus, StoreSize, Term, Thresholds, Timestamp, Unseal, Verb, Verdict, Zone,
-    ZoneRoundTrip, capability, is_at_host, is_same_host, normalize_host,
+    LeaderStatus, Level, MemberId, MemberSetup, MemberState, OpenPlan, Participation,
+    PictureMember, PolicyStatus, Quorum, Readiness, Reads, ReasonCode, Reservation, ResponseStatus,
+    Revision, Role, SnapshotStatus, StoreSize, Term, Thresholds, Timestamp, Unseal, Verb, Verdict,
+    Zone, ZoneRoundTrip, capability, is_at_host, is_same_host, normalize_host,
 };
 
 /// Whether an action on a member (or on the cluster) is allowed, and if not, why.
@@ -124,6 +126,9 @@ pub struct ClusterView {
     pub is_seal_untested: bool,
     #[serde(skip)]
     pub lock: crate::LockState,
+    /// Of the members that report any. Complete only after a restart was checked.
+    #[serde(skip)]
+    pub setups: BTreeMap<MemberId, MemberSetup>,
     /// The backend's ID of the known history.
     #[serde(skip)]
     pub cluster_id: Option<String>,

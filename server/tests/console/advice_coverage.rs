@@ -59,7 +59,7 @@ fn issues() -> Vec<String> {
         MemberNotServing, RateLimited, ClusterReplaced, TwoClusters, RegisteredTwice, SourceFailed, SeedsOutdated,
         MembershipRemembered, InMaintenance, MaintenanceOverdue, PlanPaused, ApprovalNeeded, WorkUnreadable,
         PolicyActs, PolicyWaits, PolicyConflict,
-        CannotRestart, ProductsDiffer, RaftAddressUnreachable, LinkDown,
+        CannotRestart, ProductsDiffer, RaftAddressUnreachable, LinkDown, V2Store,
         SnapshotLate, SnapshotFails, SnapshotSmall, SnapshotLost, SnapshotUnencrypted, AuditRefuses,
         AuditCopyBehind, AuditCopyFails, AuditReportFails, BackupFails, DiskFull, NotificationFails,
         CredentialUnreadable, ConfigurationRejected, RestartNeeded,

@@ -108,20 +108,18 @@ fn bad_day_table(reports: &[Value]) -> String {
 
 /// A Markdown table with one row for each round that carries out stops.
 fn stops_table(reports: &[Value]) -> String {
-    let mut table = "| round | refusals | grants | for the leader | falsely safe | outages under invisible faults |\n\
-                     | --- | --- | --- | --- | --- | --- |\n"
+    let mut table = "| round | refusals | grants | for the leader | falsely safe |\n\
+                     | --- | --- | --- | --- | --- |\n"
         .to_owned();
     for report in reports {
         table += &format!(
-            "| {}, {} | {} | {} | {} | {} | {} of {} |\n",
+            "| {}, {} | {} | {} | {} | {} |\n",
             report["backend"].as_str().unwrap_or_default(),
             report["setting"].as_str().unwrap_or_default(),
             report["refusals"],
             report["grants"],
             report["grants_for_leader"],
             report["false_safe"],
-            report["blind_outages"],
-            report["blind_grants"],
         );
     }
     table

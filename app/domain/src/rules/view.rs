@@ -135,6 +135,7 @@ fn initial_view(state: &ClusterState) -> ClusterView {
         needs_unseal_keys: false,
         is_seal_untested: false,
         lock: state.work.effective_lock().clone(),
+        setups: std::collections::BTreeMap::new(),
         cluster_id: state.memory.lineage.cluster_id.clone(),
         thresholds: *thresholds,
         read_only: *read_only,
@@ -160,6 +161,7 @@ fn apply_status(view: &mut ClusterView, status: &ClusterStatus<'_>) {
     view.downgrade_to = observation.downgrade_to();
     view.needs_unseal_keys = observation.notes.contains(&Note::ManualUnseal);
     view.is_seal_untested = observation.notes.contains(&Note::SealUntested);
+    view.setups = observation.setups();
     view.observed_at = Some(observation.taken_at);
     view.age_ms = Some(status.age_ms());
     view.quorum = issues::safe_quorum(status, &found);

@@ -5,7 +5,7 @@ use quorate_model::{
     OpenPlan, Plan, PlanStep, Registration, Statement, StopReason, Task, WaitReason,
 };
 
-use super::{command, duration};
+use super::{command, duration, listed};
 
 mod steps;
 
@@ -300,6 +300,46 @@ pub(crate) fn skips_version(backend: &str, running: &str, next: &str) -> String 
 pub(crate) fn newest_patch_first(series: &str) -> String {
     format!(
         "The upgrade guide requires a recent patch release of {series} on all members first. Check that they have it."
+    )
+}
+
+pub(crate) fn patch_is_too_old(running: &str, least: &str) -> String {
+    format!(
+        "A member runs {running}, and the upgrade guide requires {least} or later on all members. Upgrade to that patch release first."
+    )
+}
+
+pub(crate) fn upgrade_with_authentication() -> String {
+    "Authentication is on, and etcd does not support a rolling upgrade to 3.5 with it. Let only trusted clients reach the cluster, and run `etcdctl auth disable`. Turn it on again after the upgrade.".to_owned()
+}
+
+pub(crate) fn authentication_unknown() -> String {
+    "Quorate could not find out whether authentication is on. etcd does not support a rolling upgrade to 3.5 with it.".to_owned()
+}
+
+pub(crate) fn v2_api_is_on(names: &[&str]) -> String {
+    format!(
+        "The v2 API is on at {}, and etcd 3.6 crashes on what that API has written. Turn off enable-v2, and restart each member once with `--snapshot-count=1`, so that it has no such entries to replay.",
+        listed(names)
+    )
+}
+
+pub(crate) fn v2_store_unknown() -> String {
+    "Quorate cannot see data of the v2 API while that is off, and etcd 3.6 crashes on such data. If this cluster has ever used that API, check each member with `etcdutl check v2store`.".to_owned()
+}
+
+pub(crate) fn has_experimental_flags(names: &[&str], flags: &[&str]) -> String {
+    format!(
+        "etcd 3.7 does not start with an --experimental- flag, and the command line of {} has {}. Remove each flag or use its replacement in 3.6, and restart without a version first.",
+        listed(names),
+        listed(flags)
+    )
+}
+
+pub(crate) fn flags_unknown(names: &[&str]) -> String {
+    format!(
+        "Quorate cannot read the command line of {}. Check that it has no --experimental- flag: etcd 3.7 does not start with one.",
+        listed(names)
     )
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use quorate_model::{Action, Kind, MemberId};
 
-pub const OLD_VERSION: &str = "3.5.9";
+pub const OLD_VERSION: &str = "3.5.32";
 pub const NEW_VERSION: &str = "3.6.1";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

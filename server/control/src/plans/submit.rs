@@ -11,7 +11,14 @@ use quorate_model::{
 };
 use serde_json::json;
 
-use super::{PlanRun, Plans, commands::wrong_state, draft, permissions, preview::validate_goal};
+use super::{
+    PlanRun, Plans,
+    commands::wrong_state,
+    draft,
+    maintenance::{PREVIEW_TEST, finish_test},
+    permissions,
+    preview::validate_goal,
+};
 use crate::{
     ControlError, Operator, Result,
     approvals::{Requester, idempotency::IdempotencyKey},
@@ -116,6 +123,16 @@ impl Plans {
         let is_recovery = matches!(request.goal, Goal::Recover { .. });
         if is_recovery {
             self.require_recover(&operator, &cluster).await?;
+        }
+        if matches!(
+            request.goal,
+            Goal::Restart {
+                version: Some(_),
+                ..
+            }
+        ) {
+            // The conditions of an upgrade need its readings, also if nobody has asked for a preview.
+            finish_test(&monitor, PREVIEW_TEST).await;
         }
         let mut deciding = Some(monitor.decision_lock.lock().await);
         if let Some(first) = self.repeated(&operator, key.as_ref()).await? {

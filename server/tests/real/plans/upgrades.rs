@@ -7,9 +7,12 @@ use std::{
     time::Duration,
 };
 
-use quorate_test_base::tools;
+use quorate_test_base::{tools, wait};
 use quorate_test_console::console;
-use quorate_test_support::{etcd::Version, openbao::Seal};
+use quorate_test_support::{
+    etcd::{Shape, Version},
+    openbao::Seal,
+};
 use serde_json::{Value, json};
 
 use super::{
@@ -92,6 +95,90 @@ async fn etcd_is_upgraded_one_minor_version_at_a_time() {
             assert_eq!(status["version"], version, "{name}");
         }
     }
+    site.finish().await;
+}
+
+/// Waits until the preview of an upgrade has this status and these words. Returns its checks.
+async fn wait_for_preview(site: &Site<Etcd>, version: &str, status: u16, words: &str) -> String {
+    let goal = json!({ "goal": "restart", "version": version, "dry_run": true });
+    let read = || site.try_post("/clusters/real/plans", &goal);
+    let holds = |(found, body): &(u16, Value)| {
+        *found == status && body["checks"].to_string().contains(words)
+    };
+    let (_, body) = wait::for_value("the preview", 60, read, holds).await;
+    body["checks"].to_string()
+}
+
+/// The first command or option in a text.
+fn quoted_in(text: &str) -> &str {
+    text.split('`').nth(1).expect(text)
+}
+
+fn shape_with(version: Version, option: &str) -> Shape {
+    Shape {
+        version,
+        options: vec![option.to_owned()],
+        ..Etcd::shape()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upgrade_from_3_4_waits_until_authentication_is_off() {
+    let shape = Shape {
+        version: Version::V3_4,
+        ..Etcd::shape()
+    };
+    let mut site = Site::start(Etcd::secured(shape).await).await;
+    let refusal = wait_for_preview(&site, "3.5", 422, "Authentication is on").await;
+    assert_eq!(quoted_in(&refusal), "etcdctl auth disable");
+
+    let cluster = &mut site.hooks.machines.cluster;
+    let (status, response) = cluster.call("n1", "auth/disable", json!({})).await;
+    assert_eq!(status, 200, "{response}");
+    cluster.root = None;
+    let checks = wait_for_preview(&site, "3.5", 200, "").await;
+    assert!(!checks.contains("unsupported-upgrade"), "{checks}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upgrade_waits_until_v2_store_is_gone() {
+    let shape = shape_with(Version::V3_5, "--enable-v2=true");
+    let machines = Etcd::with_shape(shape).await;
+    machines.cluster.put_v2("n1", "service/db/leader").await;
+    let mut site = Site::start(machines).await;
+    let refusal = wait_for_preview(&site, "3.6", 422, "v2 store of etcd has data").await;
+
+    let etcdctl = Version::V3_4.etcdctl();
+    let endpoint = &site.hooks.machines.cluster.node("n1").client;
+    let program = format!("'{}' --endpoints={endpoint}", etcdctl.display());
+    let delete = quoted_in(&refusal).replace("KEY", "/service");
+    let delete = delete.replace("etcdctl", &program);
+    site.hooks.try_run(&delete).await.unwrap();
+    let refusal = wait_for_preview(&site, "3.6", 422, "The v2 API is on").await;
+    let issues = site.get("/clusters/real").await["issues"].to_string();
+    assert!(!issues.contains("v2-store"), "{issues}");
+
+    site.hooks.machines.cluster.shape.options = vec![quoted_in(&refusal).to_owned()];
+    site.restart(Restart::Commands, None).await;
+    site.hooks.machines.cluster.shape.options.clear();
+    wait_for_preview(&site, "3.6", 200, "").await;
+    site.hooks.machines.installed = Version::V3_6;
+    upgrade(&mut site, Restart::Commands, "3.6").await;
+    site.check_writes().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn upgrade_to_3_7_waits_until_experimental_flags_are_gone() {
+    const FLAG: &str = "--experimental-compaction-batch-limit";
+    let shape = shape_with(Version::V3_6, &format!("{FLAG}=500"));
+    let mut site = Site::start(Etcd::with_shape(shape).await).await;
+    wait_for_preview(&site, "3.7", 422, FLAG).await;
+
+    site.hooks.machines.cluster.shape.options = vec!["--compaction-batch-limit=500".to_owned()];
+    site.restart(Restart::Commands, None).await;
+    wait_for_preview(&site, "3.7", 200, "").await;
+    site.hooks.machines.installed = Version::V3_7;
+    upgrade(&mut site, Restart::Commands, "3.7").await;
     site.finish().await;
 }
 

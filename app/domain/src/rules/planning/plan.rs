@@ -33,6 +33,7 @@ mod review;
 mod rolling;
 mod task_digest;
 pub(crate) mod tasks;
+mod upgrade_conditions;
 mod way_out;
 
 pub use comparison::has_other_members;

@@ -2,13 +2,13 @@
 //! first, because the others cannot stop without them. The leader comes last.
 
 use quorate_model::{
-    Action, Check, Expect, HostState, Level, MachineAction, MachineTask, MemberId, MemberState,
-    MemberView, ReasonCode, Release, Task, UpgradePath,
+    Action, Expect, HostState, MachineAction, MachineTask, MemberId, MemberState, MemberView,
+    ReasonCode, Release, Task, UpgradePath,
 };
 
 use super::{
     draft::{Draft, Planned, Who},
-    invalid, refusal, tasks,
+    invalid, refusal, tasks, upgrade_conditions,
 };
 use crate::{
     rules::{
@@ -183,9 +183,9 @@ impl Draft<'_> {
             let can_prepare = newest.series() == (major, minor.saturating_add(1))
                 && match view.kind.membership_rules().upgrades {
                     UpgradePath::Any => false,
-                    UpgradePath::ByMinorVersion { downgrades_since } => {
-                        newest.series() >= downgrades_since
-                    }
+                    UpgradePath::ByMinorVersion {
+                        downgrades_since, ..
+                    } => newest.series() >= downgrades_since,
                 };
             let command =
                 text::of_backend(view.kind).downgrade_command(Some(&format!("{major}.{minor}")));
@@ -194,16 +194,22 @@ impl Draft<'_> {
                 None => text::no_downgrade(newest_text, version),
             });
         }
-        if let UpgradePath::ByMinorVersion { .. } = view.kind.membership_rules().upgrades {
+        if let UpgradePath::ByMinorVersion { conditions, .. } =
+            view.kind.membership_rules().upgrades
+        {
             let (major, minor) = oldest.series();
             if target.series() > (major, minor + 1) {
                 let next = format!("{major}.{}", minor + 1);
                 return unsupported(text::skips_version(view.backend(), oldest_text, &next));
             }
             if target.series() > (major, minor) {
-                let text = text::newest_patch_first(&format!("{major}.{minor}"));
-                let warning = Check::new(Level::Warn, ReasonCode::UnsupportedUpgrade, text);
-                self.warnings.push(warning);
+                let upgrade = upgrade_conditions::MinorUpgrade {
+                    view,
+                    oldest,
+                    to: target.series(),
+                    has_begun: newest.series() > oldest.series(),
+                };
+                self.accept(upgrade.checks(conditions), &view.quorum)?;
             }
         }
         Ok(target)
