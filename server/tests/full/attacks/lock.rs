@@ -45,7 +45,10 @@ async fn race(kind: Kind, delay: Duration) {
         both => panic!("exactly one stop must be granted: {both:?}"),
     }
     for program in [&first, &second] {
-        wait::until("the lock is free", 20, async || may_stop(program, &members[0]).await).await;
+        wait::until("the lock is free", 20, async || {
+            may_stop(program, &members[0]).await
+        })
+        .await;
     }
 
     match &mut cluster {
@@ -53,8 +56,12 @@ async fn race(kind: Kind, delay: Duration) {
         Real::Openbao(cluster) => cluster.node_mut(&members[2]).kill(),
     }
     let has_two_followers = |view: &Value| followers(view).len() == 2;
-    second.wait_for_view("real", "two followers", has_two_followers).await;
-    let view = first.wait_for_view("real", "two followers", has_two_followers).await;
+    second
+        .wait_for_view("real", "two followers", has_two_followers)
+        .await;
+    let view = first
+        .wait_for_view("real", "two followers", has_two_followers)
+        .await;
     let remove = async |program: &Program, member: &str, delay: Duration| {
         tokio::time::sleep(delay).await;
         has_succeeded(program, submit(program, act("remove", member), &view).await).await
@@ -71,7 +78,11 @@ async fn races(kind: Kind, rounds: u32) {
     let mut random = StdRng::seed_from_u64(seed());
     for round in 0..rounds {
         // At once, or during a step of the first.
-        let delay_ms = if round % 2 == 0 { 0 } else { random.random_range(0..700) };
+        let delay_ms = if round % 2 == 0 {
+            0
+        } else {
+            random.random_range(0..700)
+        };
         race(kind, Duration::from_millis(delay_ms)).await;
     }
 }
@@ -152,18 +163,30 @@ async fn grant_of_a_killed_server_stays_until_unblock() {
         let granted = request_stop(&first, &members[0], json!({})).await.unwrap();
         // Its next process knows the lock as its own.
         first.restart().await;
-        first.wait_for_view("real", "a leader", |view| view["leader"]["status"] == "agreed").await;
+        first
+            .wait_for_view("real", "a leader", |view| {
+                view["leader"]["status"] == "agreed"
+            })
+            .await;
         end_stop(&first, &granted).await;
-        wait::until("the lock is free", 20, async || may_stop(&second, &members[1]).await).await;
+        wait::until("the lock is free", 20, async || {
+            may_stop(&second, &members[1]).await
+        })
+        .await;
 
         request_stop(&first, &members[0], json!({})).await.unwrap();
         first.kill();
         // Longer than the lock of a change lasts.
         tokio::time::sleep(Duration::from_secs(40)).await;
-        let refusal = request_stop(&second, &members[1], json!({})).await.unwrap_err();
+        let refusal = request_stop(&second, &members[1], json!({}))
+            .await
+            .unwrap_err();
         assert!(refusal.contains("Another Quorate, on "), "{refusal}");
         let view = read(&second, "/clusters/real").await;
-        assert_eq!(submit(&second, act("remove", &members[1]), &view).await, None);
+        assert_eq!(
+            submit(&second, act("remove", &members[1]), &view).await,
+            None
+        );
 
         let step = &issue(&view, "reserved-by-other").unwrap()["next_steps"][0];
         let words: Vec<&str> = step["command"].as_str().unwrap().split(' ').collect();
@@ -180,12 +203,19 @@ async fn read_only_server_answers_and_grants_nothing() {
     let (writer, reader) = tokio::join!(cluster.serve(""), cluster.serve("read_only = true"));
     let members = followers(&healthy(&reader).await);
     assert!(may_stop(&reader, &members[0]).await);
-    for body in [json!({}), json!({ "force": true }), json!({ "wait_ms": 60_000 })] {
+    for body in [
+        json!({}),
+        json!({ "force": true }),
+        json!({ "wait_ms": 60_000 }),
+    ] {
         let refusal = request_stop(&reader, &members[0], body).await.unwrap_err();
         assert!(refusal.contains("Read-only mode"), "{refusal}");
     }
     request_stop(&writer, &members[1], json!({})).await.unwrap();
-    wait::until("it sees the grant", 5, async || !may_stop(&reader, &members[0]).await).await;
+    wait::until("it sees the grant", 5, async || {
+        !may_stop(&reader, &members[0]).await
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -222,9 +252,14 @@ async fn full_etcd_is_repaired_without_the_lock() {
 async fn token_without_the_lock_makes_changes_and_readiness_has_the_step() {
     let cluster = start_openbao(3).await;
     let leader = cluster.leader().await.unwrap();
-    let earlier: Vec<&str> = POLICY.lines().filter(|line| !line.contains("quorate-lock")).collect();
+    let earlier: Vec<&str> = POLICY
+        .lines()
+        .filter(|line| !line.contains("quorate-lock"))
+        .collect();
     let policy = json!({ "policy": earlier.join("\n") });
-    cluster.put(&leader, "sys/policies/acl/quorate", policy).await;
+    cluster
+        .put(&leader, "sys/policies/acl/quorate", policy)
+        .await;
     let more = "join_allowed = [\"http://127.0.0.0/8:*\"]";
     let program = serve_openbao(&cluster, &cluster.operator, more).await;
     let transfer = json!({ "action": "transfer" });
@@ -240,7 +275,12 @@ async fn token_without_the_lock_makes_changes_and_readiness_has_the_step() {
         let readiness = read(&program, "/clusters/real/readiness").await;
         let mut items = readiness["items"].as_array().unwrap().iter();
         let item = items.find(|item| item["text"].as_str().unwrap().contains("the lock"))?;
-        Some(item["next_steps"][0]["command"].as_str().unwrap().to_owned())
+        Some(
+            item["next_steps"][0]["command"]
+                .as_str()
+                .unwrap()
+                .to_owned(),
+        )
     })
     .await;
     let mut shell = process::command("/bin/sh");
@@ -251,6 +291,8 @@ async fn token_without_the_lock_makes_changes_and_readiness_has_the_step() {
     let member = &followers(&healthy(&program).await)[0];
     request_stop(&program, member, json!({})).await.unwrap();
     let leader = cluster.leader().await.unwrap();
-    let (_, entity) = cluster.get(&leader, "identity/entity/name/quorate-lock").await;
+    let (_, entity) = cluster
+        .get(&leader, "identity/entity/name/quorate-lock")
+        .await;
     assert_eq!(entity["data"]["metadata"]["members"], *member);
 }

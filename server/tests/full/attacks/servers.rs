@@ -45,7 +45,9 @@ impl Real {
             }
             Self::Openbao(cluster) => {
                 let leader = cluster.leader().await?;
-                let (status, _) = cluster.put(&leader, "cubbyhole/probe", json!({ "a": "b" })).await;
+                let (status, _) = cluster
+                    .put(&leader, "cubbyhole/probe", json!({ "a": "b" }))
+                    .await;
                 (status == 204).then_some(cluster.members(&leader).await.len())
             }
         }
@@ -97,7 +99,11 @@ pub fn issue<'a>(view: &'a Value, code: &str) -> Option<&'a Value> {
 }
 
 /// The maintenance, or the text of the refusal.
-pub async fn request_stop(program: &Program, member: &str, mut body: Value) -> Result<Value, String> {
+pub async fn request_stop(
+    program: &Program,
+    member: &str,
+    mut body: Value,
+) -> Result<Value, String> {
     body["cluster"] = json!("real");
     body["members"] = json!([member]);
     body["reason"] = json!("patches");
@@ -120,7 +126,10 @@ pub async fn submit(program: &Program, mut action: Value, view: &Value) -> Optio
     action["reason"] = json!("a race");
     action["revision"] = view["revision"].clone();
     let (status, response) = program.post("/clusters/real/changes", &action).await;
-    assert!([202, 409, 412, 422].contains(&status), "{status} {response}");
+    assert!(
+        [202, 409, 412, 422].contains(&status),
+        "{status} {response}"
+    );
     (status == 202).then(|| response["id"].as_str().unwrap().to_owned())
 }
 

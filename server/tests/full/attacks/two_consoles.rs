@@ -25,7 +25,9 @@ async fn removals_of_two_consoles_keep_quorum() {
     let lines = POLICY.lines().filter(|line| !line.contains("quorate-lock"));
     let policy = json!({ "policy": Vec::from_iter(lines).join("\n") });
     let leader = cluster.leader().await.unwrap();
-    cluster.put(&leader, "sys/policies/acl/quorate", policy).await;
+    cluster
+        .put(&leader, "sys/policies/acl/quorate", policy)
+        .await;
     let first = console(&cluster, &cluster.operator).await;
     // With this token, the proof of replication takes 15 s, so the first console overtakes.
     let token = cluster.token_without_default_policy(&["quorate"]).await;

@@ -13,23 +13,33 @@ async fn standby_that_keeps_restarting_holds_back_other_stops() {
     let is_complete = |view: &Value| view["quorum"]["tolerates"] == 1;
     for _ in 0..3 {
         cluster.node_mut(&members[0]).kill();
-        program.wait_for_view("real", "it is down", |view| !is_complete(view)).await;
+        program
+            .wait_for_view("real", "it is down", |view| !is_complete(view))
+            .await;
         tokio::time::sleep(std::time::Duration::from_secs(8)).await;
         cluster.node_mut(&members[0]).start();
-        program.wait_for_view("real", "it is back", is_complete).await;
+        program
+            .wait_for_view("real", "it is back", is_complete)
+            .await;
     }
     let flaps = |view: &Value| is_complete(view) && issue(view, "member-flapping").is_some();
     let view = program.wait_for_view("real", "the issue", flaps).await;
     assert_ne!(view["verdict"], "ok");
     program.stop().await;
     program.restart().await;
-    program.wait_for_view("real", "it is remembered", flaps).await;
-    let refusal = request_stop(&program, &members[1], json!({})).await.unwrap_err();
+    program
+        .wait_for_view("real", "it is remembered", flaps)
+        .await;
+    let refusal = request_stop(&program, &members[1], json!({}))
+        .await
+        .unwrap_err();
     assert!(refusal.contains("keeps restarting"), "{refusal}");
 
     // The probe is repaired, so the restarts end.
     healthy(&program).await;
-    request_stop(&program, &members[1], json!({})).await.unwrap();
+    request_stop(&program, &members[1], json!({}))
+        .await
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,11 +48,17 @@ async fn maintenance_of_the_leader_requests_a_transfer_that_needs_approval() {
     let policy = "[[approvals]]\nactions = [\"transfer\"]";
     let mut program = serve_openbao(&cluster, &cluster.operator, policy).await;
     let leader = cluster.leader().await.unwrap();
-    let refusal = request_stop(&program, &leader, json!({})).await.unwrap_err();
+    let refusal = request_stop(&program, &leader, json!({}))
+        .await
+        .unwrap_err();
     assert!(refusal.contains("waits for approval"), "{refusal}");
     let queued = request_stop(&program, &leader, json!({ "wait_ms": 120_000 })).await;
     let path = format!("/maintenance/{}", queued.unwrap()["id"].as_str().unwrap());
-    let names_change = |stop: &Value| stop["waiting_for"].to_string().contains("waits for approval");
+    let names_change = |stop: &Value| {
+        stop["waiting_for"]
+            .to_string()
+            .contains("waits for approval")
+    };
     let waiting = wait::for_value("it waits", 30, || read(&program, &path), names_change).await;
     let changes = read(&program, "/changes").await;
     let [change] = changes["items"].as_array().unwrap().as_slice() else {

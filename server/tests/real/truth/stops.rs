@@ -193,8 +193,10 @@ impl<S: StopSubject> Round<S> {
                 );
                 self.score.refusals += 1;
                 // Only a transfer would show that OpenBao's followers can hold an election.
-                let needs_transfer = self.is_read_only && target == 0 && S::KIND == quorate_model::Kind::Openbao;
-                self.score.needless_refusals += u32::from(trouble == Trouble::None && !needs_transfer);
+                let needs_transfer =
+                    self.is_read_only && target == 0 && S::KIND == quorate_model::Kind::Openbao;
+                self.score.needless_refusals +=
+                    u32::from(trouble == Trouble::None && !needs_transfer);
                 return self.heal(member).await;
             }
         };
