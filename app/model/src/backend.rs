@@ -406,6 +406,15 @@ impl Kind {
         }
     }
 
+    /// Some programs of this kind cannot move leadership at all. With the others, only a permission can be missing.
+    #[must_use]
+    pub const fn may_lack_transfer(self) -> bool {
+        match self {
+            Self::Agent | Self::Raftadmin => true,
+            Self::Openbao | Self::Vault | Self::Etcd | Self::Openziti | Self::Simulated => false,
+        }
+    }
+
     /// A leader reports which members it has lost.
     #[must_use]
     pub const fn reports_failures(self) -> bool {

@@ -8,8 +8,7 @@
 use std::collections::BTreeSet;
 
 use quorate_model::{
-    Action, Check, Class, ClusterName, ClusterView, Hazard, HostState, HostView, IssueCode, Kind,
-    LeaderStatus, Level, Maintenance, MaintenanceRequest, MaintenanceState, MemberId, MemberState,
+    Action, Check, Class, ClusterName, ClusterView, Hazard, HostState, HostView, IssueCode, LeaderStatus, Level, Maintenance, MaintenanceRequest, MaintenanceState, MemberId, MemberState,
     MemberView, Picture, PictureMember, ReasonCode, Reservation, Role, StopPreview, StopVerdict,
     Timestamp, Verb, capability,
 };
@@ -368,7 +367,7 @@ impl Judgement<'_> {
     fn check_stop_of_leader(&mut self, name: &str) {
         let view = self.view;
         let transfer = capability::of(&view.capabilities, Verb::Transfer);
-        let has_no_transfer = matches!(view.kind, Kind::Agent | Kind::Raftadmin)
+        let has_no_transfer = view.kind.may_lack_transfer()
             && transfer.is_some_and(|transfer| !transfer.supported);
         if are_links_known(view) || has_no_transfer {
             self.add(
