@@ -17,7 +17,7 @@ use tokio::time::Instant;
 
 use crate::{
     Changes, ControlError, Operator, Result, milliseconds,
-    monitor::{ClusterMonitor, POLL_WAIT},
+    monitor::{ClusterMonitor, POLL_WAIT, lock::LockClaim},
     wording,
 };
 
@@ -113,6 +113,12 @@ impl RunningChange {
             id: change.id.clone(),
             snapshot_keys: changes.snapshots.keys(monitor.scope().get()),
         }
+    }
+
+    /// `None` if `change` needs no lock in the cluster.
+    fn claim_lock(&self, change: &Change) -> Option<LockClaim> {
+        outside_change::affects(&change.action)
+            .then(|| self.changes.monitor.claim_lock(&self.monitor, &self.id.0))
     }
 
     pub(crate) fn now(&self) -> Timestamp {
@@ -250,9 +256,7 @@ async fn supervise(
 async fn run(running: RunningChange, operator: Operator, intent: Intent) -> Option<Ending> {
     let change = running.change()?;
     running.edit(|change| steps::begin_next(change, running.changes.core.now()));
-    let service = &running.changes.monitor;
-    let lock = outside_change::affects(&change.action)
-        .then(|| service.claim_lock(&running.monitor, &change.id.0));
+    let lock = running.claim_lock(&change);
     if let Some(lock) = &lock
         && let Some(ending) = running.stopped_before_sending(&change, lock).await
     {
@@ -285,7 +289,7 @@ async fn run(running: RunningChange, operator: Operator, intent: Intent) -> Opti
         let text = "Nothing was sent: this instance has lost its lock in the database.";
         return Some(Ending::unsent(text));
     }
-    let monitor = &running.monitor;
+    let (service, monitor) = (&running.changes.monitor, &running.monitor);
     let longest = timeout + CALL_GRACE;
     let _claim = monitor.claim_effect(&step.action);
     let applied = match step.action {

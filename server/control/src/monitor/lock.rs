@@ -2,7 +2,7 @@
 //!
 //! The lock is written only for work that the audit log records, so it has no entries of its own.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::{Arc, atomic::{AtomicBool, Ordering}}, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_domain::{preflight, text};
@@ -48,10 +48,20 @@ pub(crate) struct ClusterLock {
     /// Held from a read until the write that is based on it.
     written_at: tokio::sync::Mutex<Option<Instant>>,
     read_at: Mutex<Option<Instant>>,
+    /// The last write was denied, which no read shows.
+    is_write_denied: AtomicBool,
     needs_update: Notify,
 }
 
 impl ClusterLock {
+    fn state_if_free(&self) -> LockState {
+        if self.is_write_denied.load(Ordering::Relaxed) {
+            LockState::Denied
+        } else {
+            LockState::Available
+        }
+    }
+
     pub(super) fn request_update(&self) {
         self.needs_update.notify_one();
     }
@@ -72,21 +82,20 @@ impl LockClaim {
     /// The refusal, if another Quorate holds the lock or the cluster does not respond.
     pub(crate) async fn hold(&self) -> Result<bool, Check> {
         let until = Instant::now() + TAKE_WITHIN;
-        loop {
-            let why = match self.service.update_lock(&self.cluster).await {
-                Ok(()) => break,
+        let held = loop {
+            match self.service.update_lock(&self.cluster).await {
+                Ok(()) => break Ok(true),
                 Err(LockError::Unavailable | LockError::Denied) => return Ok(false),
-                Err(LockError::Failed(why)) => why,
-            };
-            if Instant::now() >= until {
-                let text = text::cannot_lock(&why);
-                return Err(Check::new(Level::Refuse, ReasonCode::NoLock, text));
+                Err(LockError::Failed(why)) if Instant::now() >= until => {
+                    let text = text::cannot_lock(&why);
+                    break Err(Check::new(Level::Refuse, ReasonCode::NoLock, text));
+                }
+                Err(LockError::Failed(_)) => tokio::time::sleep(FIRST_RETRY).await,
             }
-            tokio::time::sleep(FIRST_RETRY).await;
-        }
+        };
         let view = self.cluster.view(self.service.core.now());
         let refusal = preflight::check_lock(&view).filter(|check| check.level == Level::Refuse);
-        refusal.map_or(Ok(true), Err)
+        refusal.map_or(held, Err)
     }
 
     /// Like [`LockClaim::hold`], and the lock no longer ends if Quorate dies.
@@ -185,9 +194,9 @@ impl Monitor {
         if may_write && (reading.record != wanted || is_renewal_due) {
             let began = Instant::now();
             let written = cluster.client.write_lock(&reading, wanted.as_ref()).await;
-            if written == Err(LockError::Denied) {
-                cluster.set_lock_state(LockState::Denied);
-            }
+            let is_denied = written == Err(LockError::Denied);
+            cluster.lock.is_write_denied.store(is_denied, Ordering::Relaxed);
+            cluster.set_lock_state(cluster.lock.state_if_free());
             written?;
             *written_at = Some(began);
         }
@@ -205,20 +214,20 @@ impl Monitor {
                 LockError::Unavailable => cluster.set_lock_state(LockState::Available),
                 LockError::Failed(_) => {}
             })?;
-        let mut state = LockState::Available;
+        let mut state = cluster.lock.state_if_free();
         if let Some(record) = &reading.record
             && !self.is_own_lock(cluster, record).await?
         {
             state = LockState::HeldByOther(record.clone());
         }
-        let is_other = state != LockState::Available;
+        let is_other = matches!(state, LockState::HeldByOther(_));
         cluster.set_lock_state(state);
         *cluster.lock.read_at.lock() = Some(Instant::now());
         Ok((reading, is_other))
     }
 
-    /// The database decides, because a standby continues the work of another process, and a copy of this installation
-    /// does not.
+    /// The database decides, because a restart or a standby continues the work of another process. A restored copy of
+    /// this installation knows only the work from before its backup.
     async fn is_own_lock(
         &self,
         cluster: &ClusterMonitor,
@@ -240,7 +249,7 @@ impl Monitor {
         let mut claims = cluster.lock.claims.lock().clone();
         let granted = reservations.iter().filter(|stop| stop.until.is_some());
         claims.extend(granted.map(|stop| (stop.id.clone(), true)));
-        // The oldest grant, which the database has for certain.
+        // A grant first, and the oldest: the newest may not be saved yet.
         let (work, is_grant) = claims.into_iter().min_by_key(|(_, is_grant)| !is_grant)?;
         let ids: Vec<&str> = reservations
             .iter()

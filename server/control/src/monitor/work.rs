@@ -35,12 +35,16 @@ impl ClusterMonitor {
     }
 
     pub(crate) fn set_plans(&self, group: Option<&str>, open: impl Iterator<Item = OpenPlan>) {
+        let was_recovering = self.state.read().work.is_recovering();
         match (group, foremost(open)) {
             (None, plan) => self.state.write().work.plan = plan,
             (Some(group), Some(plan)) => {
                 drop(self.groups.plans.lock().insert(group.to_owned(), plan))
             }
             (Some(group), None) => drop(self.groups.plans.lock().remove(group)),
+        }
+        if was_recovering && !self.state.read().work.is_recovering() {
+            self.lock.request_update();
         }
         self.share_work();
     }

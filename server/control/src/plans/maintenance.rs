@@ -57,8 +57,6 @@ struct OpenMaintenance {
     is_reserved: bool,
     queue_status: QueueStatus,
     failed_transfers: u32,
-    /// The clusters in which a transfer has waited for approval. One that is denied is not requested again.
-    has_requested_transfer: BTreeSet<ClusterName>,
     /// Held by the task or the request that changes it.
     requester: Arc<tokio::sync::Mutex<Requester>>,
 }
@@ -472,7 +470,6 @@ impl OpenMaintenance {
             is_reserved: false,
             queue_status: QueueStatus::Waiting,
             failed_transfers: 0,
-            has_requested_transfer: BTreeSet::new(),
             requester: Arc::new(tokio::sync::Mutex::new(requester)),
         }
     }

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use quorate_domain::{preflight, text};
-use quorate_model::{Change, Check, ClusterView, MemberId, MemberView};
+use quorate_model::{Change, Check, ClusterView, MemberId, MemberView, ReasonCode, Verb};
 
 use super::{Ending, RunningChange};
 use crate::{
@@ -43,6 +43,8 @@ impl RunningChange {
     async fn reason_not_to_send(&self, change: &Change, lock: &LockClaim) -> Option<String> {
         let is_locked = match lock.hold().await {
             Ok(is_locked) => is_locked,
+            // A transfer is the repair for a leader that cannot write, and it changes no member.
+            Err(refusal) if refusal.code == ReasonCode::NoLock && change.action.verb() == Verb::Transfer => false,
             Err(refusal) => return Some(refusal.text),
         };
         let unsettled_until = self.monitor.unsettled_until();

@@ -82,7 +82,12 @@ fn resume_change(
         Some("Quorate was restarted and is checking the result of this change.".into());
     tracing::warn!(change = %change.id, "resuming a change that a restart left open");
     let running = RunningChange::take_slot(changes, monitor, &change);
+    let lock = running.claim_lock(&change);
     let polling = running.clone().resumed(change, response);
+    let polling = async move {
+        let _lock = lock;
+        polling.await
+    };
     let after_panic = "Quorate failed while checking the result of this change.";
     changes
         .tasks

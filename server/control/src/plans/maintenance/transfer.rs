@@ -18,6 +18,8 @@ use crate::{
 
 /// A backend that chooses the next leader may choose another member of the same zone.
 const TRANSFER_ROUNDS: usize = 4;
+/// Callers repeat their requests, and approvers must not be asked each time.
+const REQUEST_AGAIN_MS: u64 = 3_600_000;
 const GROUPS_AT_ONCE: usize = 8;
 const CHECK_TRANSFER_EVERY: Duration = Duration::from_millis(100);
 
@@ -154,37 +156,26 @@ impl Maintenances {
         verdict: &StopVerdict,
     ) -> Option<ChangeId> {
         let cluster = &verdict.cluster;
+        let is_transfer = |change: &Change| change.action.verb() == Verb::Transfer;
         let open = self.changes.cache.open(|name| name == cluster);
-        let mut transfers = open
-            .into_iter()
-            .filter(|change| change.action.verb() == Verb::Transfer);
-        let id = match transfers.next() {
-            Some(waiting) => waiting.id,
-            None if self
-                .open
-                .lock()
-                .get(&maintenance.id)?
-                .has_requested_transfer
-                .contains(cluster) =>
-            {
-                return None;
-            }
-            None => {
-                let monitor = self.monitor.clusters.get(cluster)?;
-                if !self.needs_approval(&monitor) || self.needs_step_up(&monitor, operator) {
-                    return None;
-                }
-                let view = monitor.view(self.core.now());
-                let action = maintenance::transfer(&view, &verdict.members)?;
-                let submitted =
-                    self.submit_transfer(&monitor, &view, &action, maintenance, operator);
-                submitted.await.ok()?.id
-            }
-        };
-        if let Some(entry) = self.open.lock().get_mut(&maintenance.id) {
-            entry.has_requested_transfer.insert(cluster.clone());
+        if let Some(waiting) = open.into_iter().find(is_transfer) {
+            return Some(waiting.id);
         }
-        Some(id)
+        let now = self.core.now();
+        let last = self.changes.cache.ended(|name| name == cluster, 1);
+        let was_turned_down = last.into_iter().flatten().any(|change| {
+            is_transfer(&change)
+                && change.state != ChangeState::Succeeded
+                && change.ended_at.is_some_and(|at| now.since(at) < REQUEST_AGAIN_MS)
+        });
+        let monitor = self.monitor.clusters.get(cluster)?;
+        if was_turned_down || !self.needs_approval(&monitor) || self.needs_step_up(&monitor, operator) {
+            return None;
+        }
+        let view = monitor.view(now);
+        let action = maintenance::transfer(&view, &verdict.members)?;
+        let submitted = self.submit_transfer(&monitor, &view, &action, maintenance, operator);
+        Some(submitted.await.ok()?.id)
     }
 
     pub(super) fn is_transfer_due(
