@@ -19,7 +19,7 @@ use quorate_control::{
 use quorate_ctl::{Exit, output};
 use quorate_domain::text::snapshots_unencrypted;
 use quorate_model::{
-    Capability, ClusterReadiness, IssueCode, ReadinessCode, ReadinessState,
+    Capability, ClusterReadiness, IssueCode, ReadinessCode, ReadinessState, Verb,
     capability::keeps_snapshots,
 };
 use serde::Deserialize;
@@ -189,6 +189,9 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
         let issuer = oidc.issuer().to_string();
         let result = oidc.diagnose().await;
         lines.push(CheckLine::of_connection("identity", &issuer, result));
+        if oidc.lacks_refresh_tokens().await {
+            lines.push(no_renewal_line(&issuer));
+        }
     }
     for (destination, result) in copies::diagnose(&configuration.copies).await {
         let hint = "Until this is fixed, nothing is copied there.";
@@ -241,6 +244,9 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
             cluster,
             capabilities,
         ));
+        if diagnosis.is_transfer_required {
+            own.extend(step_up_line(configuration, cluster.name()));
+        }
         // A problem comes first, and would be repeated as the cause.
         let has_problem = own.iter().any(|line| line.result == CheckMark::Failure);
         lines.extend(own);
@@ -283,16 +289,48 @@ pub async fn offline_readiness(configuration: &Configuration) -> OfflineReadines
 fn readiness_line(cluster: &str, readiness: &ClusterReadiness) -> Option<CheckLine> {
     let mut causes = String::new();
     for item in &readiness.items {
-        if item.state == ReadinessState::Missing
-            && item.code != ReadinessCode::MemberLoss
-            && !causes.contains(&item.text)
-        {
-            causes.extend([" ", item.text.as_str()]);
+        if item.state != ReadinessState::Missing || item.code == ReadinessCode::MemberLoss {
+            continue;
+        }
+        // Several lines can end with the same cause.
+        for sentence in item.text.split_inclusive(". ").map(str::trim_end) {
+            if !causes.contains(sentence) {
+                causes.extend([" ", sentence]);
+            }
         }
     }
     let hint = format!("`quorate ctl readiness {cluster}` prints the steps.");
     let line = CheckLine::new(CheckMark::Warning, cluster, causes.trim());
     (!causes.is_empty()).then(|| line.with_code("readiness").with_hint(Some(&hint)))
+}
+
+fn no_renewal_line(issuer: &str) -> CheckLine {
+    let text = format!(
+        "{issuer} offers no refresh tokens, so Quorate cannot renew a person's rights, and a session ends with its ID token."
+    );
+    CheckLine::new(CheckMark::Warning, "identity", text).with_hint(Some(
+        "At the provider, allow refresh tokens and the scope `offline_access` for Quorate's client.",
+    ))
+}
+
+/// For a cluster whose leader may stop only after a transfer. A maintenance cannot answer a step-up.
+fn step_up_line(configuration: &Configuration, cluster: &str) -> Option<CheckLine> {
+    let rules = &configuration.step_up;
+    if configuration.read_only || !rules.verbs.contains(&Verb::Transfer) {
+        return None;
+    }
+    let exemption = if rules.tokens {
+        " API tokens are exempt."
+    } else {
+        ""
+    };
+    let text = format!(
+        "A transfer needs a step-up, so the maintenance of the leader is refused until a person transfers leadership.{exemption}"
+    );
+    let line = CheckLine::new(CheckMark::Warning, cluster, text).with_code("step-up");
+    Some(line.with_hint(Some(
+        "Transfer leadership before such a maintenance, or remove \"transfer\" from `identity.step_up.actions`.",
+    )))
 }
 
 /// The storages that get no snapshots of the cluster, because those would be in plain text.

@@ -191,6 +191,14 @@ impl Oidc {
         self.discovery.provider().await.map(|_| ())
     }
 
+    /// Whether the provider's discovery document rules out refresh tokens. Some providers issue them without
+    /// `offline_access`, and some list no grant types.
+    pub async fn lacks_refresh_tokens(&self) -> bool {
+        self.discovery.provider().await.is_ok_and(|provider| {
+            provider.has_refresh_grant == Some(false) && !provider.offers_offline_access
+        })
+    }
+
     /// Starts a sign-in for a browser at `address`: the URL at the provider, and the cookie for the
     /// way back to `redirect`.
     ///

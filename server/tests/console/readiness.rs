@@ -197,6 +197,9 @@ async fn read_only_server_names_its_file_and_a_restart() {
     let line = await_line(&server, "replace", "missing").await;
     let step = format!("remove `read_only = true` from the top of {file}. Restart");
     assert!(line.to_string().contains(&step), "{line}");
+    let (code, printed) = server.check().await;
+    assert_eq!(code, 0, "{printed}");
+    assert_eq!(printed.matches("grants no stops").count(), 1, "{printed}");
     fs::write(&file, writable).unwrap();
     server.restart().await;
     await_line(&server, "replace", "ready").await;
@@ -223,4 +226,18 @@ async fn with_postgresql_a_storage_comes_before_the_schedule() {
     assert!(shell(&server, &script, "").await);
     let line = await_line(&server, "snapshot", "ready").await;
     assert!(line.to_string().contains("in snapshots"), "{line}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_names_a_step_up_that_holds_back_the_stop_of_the_leader() {
+    let server = Program::start(CLUSTER, &[]).await;
+    for (action, is_warned) in [("remove", false), ("transfer", true)] {
+        server.write(&format!(
+            "{CLUSTER}[identity.step_up]\nactions = ['{action}']\n"
+        ));
+        let (code, printed) = server.check().await;
+        assert_eq!(code, 0, "{printed}");
+        let has_warning = printed.contains("warn  sim.eu  step-up: ");
+        assert_eq!(has_warning, is_warned, "{printed}");
+    }
 }

@@ -174,7 +174,7 @@ impl<'a> ReadinessFacts<'a> {
             | ReasonCode::PlanRunning
             | ReasonCode::InMaintenance => unknown(text, None),
             ReasonCode::ReadOnly => missing(
-                text,
+                words::grants_no_stops(&text),
                 words::allow_changes(self.registration(), self.is_server_read_only),
             ),
             ReasonCode::NotSupported => match self.permission_step(verbs) {

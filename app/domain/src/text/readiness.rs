@@ -136,6 +136,15 @@ pub fn inspection_is_old(members: &[&str], days: u64) -> String {
     )
 }
 
+pub fn uid_unknown() -> String {
+    "The saved inspection has no UID of the StatefulSet, so scripts ask for the context of kubectl."
+        .to_owned()
+}
+
+pub fn grants_no_stops(read_only: &str) -> String {
+    format!("{read_only} Quorate also grants no stops for maintenance.")
+}
+
 pub fn not_enabled(installations: &[&Installation]) -> String {
     let hosts: Vec<&str> = installations.iter().map(|own| own.host.as_str()).collect();
     format!("The service does not start at boot on {}.", listed(&hosts))

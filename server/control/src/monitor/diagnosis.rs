@@ -5,11 +5,15 @@
 use std::{path::Path, sync::Arc, time::Duration};
 
 use futures::future::join_all;
-use quorate_domain::{health::Memory, identity::ClusterIdentity};
-use quorate_driver_api::{Depth, Diagnosis, Driver, PollContext, parse_origin};
+use quorate_domain::{
+    health::Memory,
+    identity::ClusterIdentity,
+    maintenance::{self, Stop},
+};
+use quorate_driver_api::{Depth, Diagnosis, Driver, LockError, PollContext, parse_origin};
 use quorate_model::{
-    ClusterName, ClusterView, Installation, Issue, IssueCode, Member, MemberView, Membership,
-    NodeReport, Note, Observation, Severity,
+    ClusterName, ClusterView, Installation, Issue, IssueCode, Level, LockState, Member, MemberView,
+    Membership, NodeReport, Note, Observation, ReasonCode, Severity,
 };
 use tokio::time::Instant;
 
@@ -49,6 +53,9 @@ pub struct ClusterDiagnosis {
     pub issues: Vec<Issue>,
     /// The last poll.
     pub observation: Observation,
+    /// The leader may stop only after a transfer of leadership.
+    pub is_transfer_required: bool,
+    is_lock_denied: bool,
     memory: Memory,
     installations: Vec<Installation>,
 }
@@ -72,6 +79,9 @@ impl ClusterDiagnosis {
         let mut state = monitor.state.write();
         state.observation = Some(self.observation.clone());
         state.memory = self.memory.clone();
+        if self.is_lock_denied {
+            state.work.lock = LockState::Denied;
+        }
         drop(state);
         monitor
     }
@@ -173,6 +183,10 @@ async fn diagnose_cluster(setup: &ClusterSetup, saved: SavedClusterState) -> Clu
     };
     let (observation, view) = watch(&monitor, setup.driver.as_ref(), is_futile).await;
     let is_unreachable = reaches_nothing(&observation);
+    let is_transfer_required = is_transfer_required(&view);
+    let is_lock_denied = !is_unreachable
+        && !setup.registration.read_only
+        && matches!(setup.driver.read_lock().await, Err(LockError::Denied));
     let has_expired = |issue: &Issue| {
         issue.code == IssueCode::CertificateExpires && issue.severity == Severity::Critical
     };
@@ -206,9 +220,25 @@ async fn diagnose_cluster(setup: &ClusterSetup, saved: SavedClusterState) -> Clu
         unused_seeds,
         issues,
         observation,
+        is_transfer_required,
+        is_lock_denied,
         memory: monitor.state.read().memory.clone(),
         installations: monitor.registration().hosts.installations.clone(),
     }
+}
+
+/// Whether a maintenance of the leader is refused if it may not make a transfer that is possible.
+fn is_transfer_required(view: &ClusterView) -> bool {
+    let stop = Stop {
+        members: view.leader.member.as_slice(),
+        may_transfer: false,
+        ..Stop::default()
+    };
+    maintenance::transfer(view, stop.members).is_some()
+        && maintenance::check(view, None, &stop)
+            .checks
+            .iter()
+            .any(|check| check.level == Level::Refuse && check.code == ReasonCode::LeaderStays)
 }
 
 /// Polls until issues have had their time, or until `is_futile` after this many polls. Returns the

@@ -43,6 +43,8 @@ pub struct Provider {
     /// Whether it accepts the client secret only in the body.
     pub secret_in_body: bool,
     pub offers_offline_access: bool,
+    /// Whether it lists `refresh_token` as a grant type; `None` without such a list.
+    pub has_refresh_grant: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -55,6 +57,7 @@ struct DiscoveryDocument {
     end_session_endpoint: Option<String>,
     token_endpoint_auth_methods_supported: Option<Vec<String>>,
     scopes_supported: Option<Vec<String>>,
+    grant_types_supported: Option<Vec<String>>,
     #[serde(default)]
     authorization_response_iss_parameter_supported: bool,
 }
@@ -148,7 +151,9 @@ impl Discovery {
         };
         let optional = |text: &Option<String>| text.as_deref().map(|text| self.parse_url(text));
         let scopes = document.scopes_supported.as_deref().unwrap_or_default();
+        let grants = document.grant_types_supported.as_deref();
         Ok(Provider {
+            has_refresh_grant: grants.map(|all| all.iter().any(|grant| grant == "refresh_token")),
             offers_offline_access: scopes.iter().any(|scope| scope == OFFLINE_ACCESS),
             authorization: self.parse_url(&document.authorization_endpoint)?,
             token: self.parse_url(&document.token_endpoint)?,

@@ -9,7 +9,7 @@ use quorate_test_console::console::{Running, json as body_of};
 use serde_json::{Value, json};
 
 use super::{
-    OidcSetup, identity, location, parameter,
+    OidcSetup, configured, identity, location, parameter,
     provider::{Provider, now},
     session_of,
 };
@@ -330,4 +330,36 @@ async fn asks_for_offline_access_and_signs_in_without_it_if_refused() {
     let done = setup.follow_callback(&back, &browser).await;
     assert_eq!(location(&done), "/access");
     assert!(setup.is_signed_in(&session_of(&done).unwrap()).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_warns_only_of_provider_that_rules_out_refresh_tokens() {
+    let provider = Provider::start().await;
+    let (folder, text) = configured(&provider, "");
+    let [data, file] = ["data", "quorate.toml"].map(|name| folder.path().join(name));
+    std::fs::write(&file, format!("[server]\ndata_dir = {data:?}\n{text}")).unwrap();
+    for (document, is_warned) in [
+        (json!({}), false),
+        (
+            json!({ "grant_types_supported": ["authorization_code"] }),
+            true,
+        ),
+        (
+            json!({ "grant_types_supported": ["authorization_code", "refresh_token"] }),
+            false,
+        ),
+        (
+            json!({ "grant_types_supported": ["authorization_code"], "scopes_supported": ["offline_access"] }),
+            false,
+        ),
+    ] {
+        provider.lies().discovery = Some(document);
+        let mut check = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+        check.args(["check", "--config"]).arg(&file);
+        let output = check.output().await.unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let printed = String::from_utf8(output.stdout).unwrap();
+        let has_warning = printed.contains("offers no refresh tokens");
+        assert_eq!(has_warning, is_warned, "{printed}");
+    }
 }

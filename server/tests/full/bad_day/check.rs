@@ -1,8 +1,11 @@
 //! The page, `quorate check` and refused changes name the same causes.
 
 use quorate_test_console::program::Program;
-use quorate_test_support::openbao::{Cluster, Shape};
-use serde_json::Value;
+use quorate_test_support::{
+    etcd,
+    openbao::{Cluster, POLICY, Shape},
+};
+use serde_json::{Value, json};
 
 const SCHEDULE: &str =
     "[[snapshots.schedules]]\nname = \"yearly\"\nclusters = [\"bao\"]\ncron = \"0 0 1 1 *\"\n";
@@ -77,4 +80,39 @@ async fn restart_without_members_gives_true_reason() {
     let (code, output) = program.check().await;
     assert_eq!(code, 1, "{output}");
     assert_eq!(failures(&output), ["connection-refused"], "{output}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_warns_once_of_policy_without_the_lock() {
+    let (cluster, program, _) = watched("").await;
+    let warnings = async || {
+        let (code, output) = program.check().await;
+        assert_eq!(code, 0, "{output}");
+        output.matches("may not use the lock").count()
+    };
+    assert_eq!(warnings().await, 0);
+    let lines = POLICY.lines().filter(|line| !line.contains("quorate-lock"));
+    let policy = json!({ "policy": Vec::from_iter(lines).join("\n") });
+    let leader = cluster.leader().await.unwrap();
+    cluster
+        .put(&leader, "sys/policies/acl/quorate", policy)
+        .await;
+    assert_eq!(warnings().await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn step_up_for_transfers_is_no_warning_where_links_are_known() {
+    let shape = etcd::Shape {
+        has_peer_proxies: false,
+        ..etcd::Shape::default()
+    };
+    let cluster = etcd::start(shape).await;
+    let seeds = Vec::from_iter(cluster.nodes.iter().map(|node| node.client.as_str()));
+    let configuration = format!(
+        "[[clusters]]\nname = \"etcd\"\nkind = \"etcd\"\nseeds = {seeds:?}\n\
+         [identity.step_up]\nactions = [\"transfer\"]\n"
+    );
+    let program = Program::start(&configuration, &[]).await;
+    let (code, output) = program.check().await;
+    assert!(code == 0 && !output.contains("step-up"), "{output}");
 }

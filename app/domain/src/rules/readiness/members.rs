@@ -1,7 +1,7 @@
 //! Restarting and replacing members, and what the scripts of a plan need to know about their machines.
 
 use quorate_model::{
-    Check, ClusterView, DAY_MS, Deployment, Goal, Installation, Level, MemberView, Plan,
+    Check, ClusterView, DAY_MS, Deployment, Goal, Installation, Level, LockState, MemberView, Plan,
     ReasonCode, Task, Verb, is_at_host,
 };
 
@@ -50,6 +50,10 @@ impl<'a> ReadinessFacts<'a> {
                 words::enable(view, &disabled),
             ));
         }
+        let lacks_uid = |own: &&Installation| own.pod.is_some() && own.stateful_set_uid().is_none();
+        if installations.iter().any(lacks_uid) {
+            return Err(missing(words::uid_unknown(), words::inspect(view)));
+        }
         if view.is_seal_untested {
             return Err(unknown(
                 words::seal_untested(),
@@ -77,6 +81,12 @@ impl<'a> ReadinessFacts<'a> {
                 )],
                 &[],
             )?;
+        }
+        // It concerns every change, so nothing that only a replacement needs may hide it.
+        if view.lock == LockState::Denied
+            && let Some(step) = self.permission_step(&REPLACING)
+        {
+            return Err(missing(text::no_lock(), step));
         }
         if self.joining.examples.is_empty() {
             return Err(self.cannot_join());
@@ -107,11 +117,6 @@ impl<'a> ReadinessFacts<'a> {
             self.require_machines(plan)?;
         }
         self.require_known_permissions()?;
-        if view.lock == quorate_model::LockState::Denied
-            && let Some(step) = self.permission_step(&[])
-        {
-            return Err(missing(text::no_lock(), step));
-        }
         if plans
             .iter()
             .any(|plan| new_addresses(plan).next().is_none())

@@ -1,7 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
 use quorate_model::{
-    Capability, CommandTemplates, DAY_MS, Deployment, Goal, Installation, Kind, Note,
+    Capability, CommandTemplates, DAY_MS, Deployment, Goal, Installation, Kind, LockState, Note,
     PodInstallation,
     ReadinessCode::{MemberLoss, Notify, Replace, Restart, Restore, Snapshot, ZoneLoss},
     ReadinessState::{Missing, NotApplicable, Ready, Unknown},
@@ -222,9 +222,10 @@ fn prepared_clusters_are_ready() {
         let hosts = &mut prepared.state.registration.hosts;
         if let Some(deployment) = deployment {
             for own in &mut hosts.installations {
-                own.pod = deployment
-                    .stateful_set()
-                    .map(|_| PodInstallation::default());
+                own.pod = deployment.stateful_set().map(|_| PodInstallation {
+                    uid: Some("u-1".to_owned()),
+                    ..PodInstallation::default()
+                });
             }
             hosts.deployment = deployment;
         }
@@ -294,6 +295,41 @@ fn machines_need_an_inspection_that_shows_their_start() {
             .notes
             .push(Note::SealUntested)
     });
+}
+
+#[test]
+fn stateful_set_without_uid_needs_an_inspection() {
+    for expected in ["no UID of the StatefulSet", "ctl inspect vault-eu"] {
+        assert_gap(&[Restart], Missing, expected, |site| {
+            let hosts = &mut site.state.registration.hosts;
+            hosts.deployment = Deployment::StatefulSet(StatefulSet {
+                namespace: "prod".to_owned(),
+                name: "db".to_owned(),
+            });
+            for own in &mut hosts.installations {
+                own.pod = Some(PodInstallation::default());
+            }
+        });
+    }
+}
+
+#[test]
+fn read_only_says_that_it_grants_no_stops() {
+    assert_gap(&[Replace, Restore], Missing, "grants no stops", |site| {
+        site.state.registration.read_only = true
+    });
+}
+
+#[test]
+fn denied_lock_shows_before_other_gaps() {
+    assert_gap(&[Replace], Missing, "quorate-lock", |site| {
+        site.state.work.lock = LockState::Denied
+    });
+    let mut site = Prepared::new(cluster(Kind::Openbao, 3));
+    site.state.work.lock = LockState::Denied;
+    site.joining.examples.clear();
+    site.state.registration.hosts.installations.clear();
+    assert_eq!(site.line(Replace).text, text::no_lock());
 }
 
 #[test]
