@@ -161,6 +161,20 @@ impl TestCluster {
         self.answer(id, Answer::Silent("refused".to_owned()))
     }
 
+    /// It has restarted three times within the last minute.
+    pub fn flapping(mut self, id: &str) -> Self {
+        let restarts = [60_000, 30_000, 0].map(|ms| self.at.minus_ms(ms));
+        self.memory
+            .trends
+            .restarts
+            .insert(id.into(), restarts.to_vec());
+        self
+    }
+
+    pub fn slow_disk(self, id: &str) -> Self {
+        self.says(id, |says| says.slow_disk_ms = Some(300))
+    }
+
     pub fn progress(mut self, id: &str, last: u64) -> Self {
         self.progress.entry(id.into()).or_default().last_index = Some(last);
         self

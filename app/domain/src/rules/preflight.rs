@@ -201,6 +201,21 @@ impl<'a> Checks<'a> {
         is_missing || self.view.is_unsafe(member)
     }
 
+    /// Refuses to do without the working voter `id` if writes would then need a weak one.
+    fn check_weak_voters(&mut self, id: &MemberId) {
+        let view = self.view;
+        let works = |member: &MemberView| member.votes() && member.is_available();
+        if !view.member(id).is_some_and(works) {
+            return;
+        }
+        let configs = projected_quorum::configs(view, self.action);
+        let needed = projected_quorum::needed_weak_voter(view, &configs, |other| other != id);
+        if let Some((weak, issue)) = needed {
+            let text = text::change_needs_weak_voter(&issue.text, weak.label(), view.label_of(id));
+            self.refuse(ReasonCode::OpenIssue, text);
+        }
+    }
+
     fn refuse(&mut self, code: ReasonCode, text: String) {
         self.push(Level::Refuse, code, text);
     }
@@ -459,6 +474,9 @@ impl Checks<'_> {
                 self.refuse(ReasonCode::QuorumWouldBeLost, text)
             }
             return;
+        }
+        if !is_space_needed(self.view) {
+            self.check_weak_voters(id);
         }
         self.allow(
             ReasonCode::MajorityHolds,

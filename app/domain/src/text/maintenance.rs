@@ -255,6 +255,12 @@ pub(crate) fn stop_needs_weak_voter(issue: &str, name: &str) -> String {
     format!("{issue} During the stop, every write would need {name}.")
 }
 
+pub(crate) fn change_needs_weak_voter(issue: &str, weak: &str, name: &str) -> String {
+    format!(
+        "{issue} Without {name}, every write would need {weak}. Repair or replace {weak} first."
+    )
+}
+
 pub(crate) fn restart_needs_keys(backend: &str) -> String {
     format!(
         "{backend} stays sealed after a restart. Have the unseal keys ready before you stop it."

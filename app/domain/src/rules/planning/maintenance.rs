@@ -8,7 +8,8 @@
 use std::collections::BTreeSet;
 
 use quorate_model::{
-    Action, Check, Class, ClusterName, ClusterView, Hazard, HostState, HostView, IssueCode, LeaderStatus, Level, Maintenance, MaintenanceRequest, MaintenanceState, MemberId, MemberState,
+    Action, Check, Class, ClusterName, ClusterView, Hazard, HostState, HostView, IssueCode,
+    LeaderStatus, Level, Maintenance, MaintenanceRequest, MaintenanceState, MemberId, MemberState,
     MemberView, Picture, PictureMember, ReasonCode, Reservation, Role, StopPreview, StopVerdict,
     Timestamp, Verb, capability,
 };
@@ -269,26 +270,10 @@ impl Judgement<'_> {
         }
     }
 
-    /// Writes must not come to depend on a voter that keeps restarting, or on a slow disk that they do not wait for
-    /// today.
     fn check_weak_voters(&mut self, remains: impl Fn(&MemberId) -> bool) {
         let view = self.view;
-        let flapping = |id: &MemberId| view.issue_about(IssueCode::MemberFlapping, id);
-        // Writes wait for the leader's disk anyway.
-        let slow = |id: &MemberId| {
-            view.issue_about(IssueCode::DiskSlow, id)
-                .filter(|_| !view.is_led_by(id))
-        };
-        let is_fast_today = projected_quorum::with_only(view, |id| slow(id).is_none()).holds();
-        let weakness = |id: &MemberId| flapping(id).or(slow(id).filter(|_| is_fast_today));
-        if projected_quorum::with_only(view, |id| remains(id) && weakness(id).is_none()).holds() {
-            return;
-        }
-        let mut voters = view
-            .members
-            .iter()
-            .filter(|member| member.votes() && remains(&member.id));
-        if let Some((weak, issue)) = voters.find_map(|voter| Some((voter, weakness(&voter.id)?))) {
+        let needed = projected_quorum::needed_weak_voter(view, &view.quorum.configs, remains);
+        if let Some((weak, issue)) = needed {
             self.blocking.push(weak.id.clone());
             let text = text::stop_needs_weak_voter(&issue.text, weak.label());
             self.refuse(ReasonCode::OpenIssue, text);
@@ -367,8 +352,8 @@ impl Judgement<'_> {
     fn check_stop_of_leader(&mut self, name: &str) {
         let view = self.view;
         let transfer = capability::of(&view.capabilities, Verb::Transfer);
-        let has_no_transfer = view.kind.may_lack_transfer()
-            && transfer.is_some_and(|transfer| !transfer.supported);
+        let has_no_transfer =
+            view.kind.may_lack_transfer() && transfer.is_some_and(|transfer| !transfer.supported);
         if are_links_known(view) || has_no_transfer {
             self.add(
                 Level::Warn,

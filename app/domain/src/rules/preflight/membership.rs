@@ -358,6 +358,16 @@ impl Checks<'_> {
             self.list_non_replicating(Level::Refuse);
             return;
         }
+        // Taking the vote from an unsafe or a flapping member is a repair.
+        if let Action::Demote { member } | Action::Remove { member } = self.action
+            && !self.view.is_unsafe(member)
+            && self
+                .view
+                .issue_about(IssueCode::MemberFlapping, member)
+                .is_none()
+        {
+            self.check_weak_voters(member);
+        }
         self.allow(ReasonCode::MajorityHolds, text::majority_holds(&after));
         let was = before.tolerates.unwrap_or(0);
         let is = after.tolerates.unwrap_or(0);

@@ -1,6 +1,6 @@
 //! The voter sets and the quorum after an action, by simple bookkeeping.
 
-use quorate_model::{Action, ClusterView, MemberId, MemberView, Quorum};
+use quorate_model::{Action, ClusterView, Issue, IssueCode, MemberId, MemberView, Quorum};
 
 use crate::rules::observe::{links, quorum};
 
@@ -72,13 +72,38 @@ pub(crate) fn keeps_safe_majority(view: &ClusterView, action: &Action) -> bool {
     count(view, &configs(view, action), |id| !view.is_unsafe(id)).holds()
 }
 
+/// A voter that writes would need, although it keeps restarting, or has a slow disk that they do not wait for
+/// today. Of the voters in `configs`, only those count for which `remains` holds.
+pub(crate) fn needed_weak_voter<'a>(
+    view: &'a ClusterView,
+    configs: &[Vec<MemberId>],
+    remains: impl Fn(&MemberId) -> bool,
+) -> Option<(&'a MemberView, &'a Issue)> {
+    let flapping = |id: &MemberId| view.issue_about(IssueCode::MemberFlapping, id);
+    // Writes wait for the leader's disk anyway.
+    let slow = |id: &MemberId| {
+        view.issue_about(IssueCode::DiskSlow, id)
+            .filter(|_| !view.is_led_by(id))
+    };
+    let is_fast_today = with_only(view, |id| slow(id).is_none()).holds();
+    let weakness = |id: &MemberId| flapping(id).or(slow(id).filter(|_| is_fast_today));
+    if count(view, configs, |id| remains(id) && weakness(id).is_none()).holds() {
+        return None;
+    }
+    view.members
+        .iter()
+        .filter(|member| member.votes() && remains(&member.id))
+        .find_map(|voter| Some((voter, weakness(&voter.id)?)))
+}
+
 /// Voters that run but do not take part.
 pub(crate) fn non_replicating_voters(view: &ClusterView) -> impl Iterator<Item = &MemberView> {
     let voters = view.members.iter().filter(|member| member.votes());
     voters.filter(|member| member.answering && !member.takes_part())
 }
 
-fn configs(view: &ClusterView, action: &Action) -> Vec<Vec<MemberId>> {
+/// The sets of voters after `action`.
+pub(super) fn configs(view: &ClusterView, action: &Action) -> Vec<Vec<MemberId>> {
     let now = &view.quorum.configs;
     match action {
         Action::Promote { member } => now

@@ -105,3 +105,25 @@ fn unsafe_voter_leaves_a_way_out() {
     let local = local.member("n1", |member| member.address = "127.0.0.1:8201".to_owned());
     warned(&local.view(), &promote("n2"), ReasonCode::NoTolerance);
 }
+
+#[test]
+fn majority_is_not_left_to_a_weak_voter() {
+    let voters = TestCluster::voters;
+    for weaken in [TestCluster::flapping, TestCluster::slow_disk] {
+        let three = weaken(voters(3), "n3").view();
+        for action in [remove("n2"), demote("n2")] {
+            refused(&three, &action, ReasonCode::OpenIssue);
+        }
+        warned(&three, &remove("n3"), ReasonCode::NoTolerance);
+        let four = weaken(voters(4), "n3").view();
+        assert_ne!(worst(&check(&four, &remove("n2"))), Level::Refuse);
+    }
+}
+
+#[test]
+fn weak_voter_holds_back_no_repair() {
+    let flapping = || TestCluster::voters(3).flapping("n3");
+    for cluster in [flapping().silent("n2"), flapping().flapping("n2")] {
+        warned(&cluster.view(), &remove("n2"), ReasonCode::NoTolerance);
+    }
+}

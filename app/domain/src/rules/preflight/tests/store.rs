@@ -122,3 +122,32 @@ fn alarm_is_disarmed_only_when_stores_have_space() {
     );
     refused(&three().view(), &Action::Compact, ReasonCode::NotSupported);
 }
+
+fn etcd_with_alarms(alarms: &[&str]) -> TestCluster {
+    let mut cluster = TestCluster::voters(3);
+    cluster.kind = Kind::Etcd;
+    alarms.iter().fold(cluster, |cluster, alarm| {
+        cluster.note(Note::Alarm {
+            member: Some("n2".into()),
+            alarm: (*alarm).to_owned(),
+        })
+    })
+}
+
+#[test]
+fn damaged_data_is_compacted_only_if_space_is_needed() {
+    let damaged = etcd_with_alarms(&["CORRUPT"]).view();
+    refused(&damaged, &Action::Compact, ReasonCode::DataDiffers);
+    let full = etcd_with_alarms(&["CORRUPT", "NOSPACE"]).view();
+    warned(&full, &Action::Compact, ReasonCode::DataDiffers);
+}
+
+#[test]
+fn weak_voter_holds_back_defragmentation_unless_space_is_needed() {
+    let defragment = |id: &str| Action::Defragment { member: id.into() };
+    let roomy = etcd_with_alarms(&[]).flapping("n3").view();
+    refused(&roomy, &defragment("n2"), ReasonCode::OpenIssue);
+    allowed(&roomy, &defragment("n3"));
+    let full = etcd_with_alarms(&["NOSPACE"]).flapping("n3").view();
+    warned(&full, &defragment("n2"), ReasonCode::OpenIssue);
+}
