@@ -54,6 +54,8 @@ pub struct Admitted {
     /// The ID of the snapshot that passes through this client.
     pub snapshot: Option<String>,
     id: String,
+    /// The members that the plan keeps.
+    staying: Vec<MemberId>,
     /// The steps that this run has carried out.
     done: BTreeSet<usize>,
 }
@@ -91,10 +93,25 @@ pub fn admit(cluster: &str, typed: &Goal, plan: &PlanResponse) -> Result<Admitte
             .map(str::to_owned),
         steps,
         id: String::new(),
+        staying: staying_members(plan),
         done: BTreeSet::new(),
     };
     admitted.bind(if plan.id.is_empty() { NO_ID } else { &plan.id })?;
     Ok(admitted)
+}
+
+fn staying_members(plan: &PlanResponse) -> Vec<MemberId> {
+    // A successor may have the ID of the member that it replaces.
+    let is_removed = |id: &MemberId| {
+        plan.steps.iter().any(|step| {
+            matches!(step.task.known(), Some(Task::Remove)) && step.member_id.as_ref() == Some(id)
+        })
+    };
+    let is_listed_after = |id: &MemberId| plan.after.members.iter().any(|member| member.id == *id);
+    let before = plan.before.members.iter().map(|member| member.id.clone());
+    before
+        .filter(|id| is_listed_after(id) && !is_removed(id))
+        .collect()
 }
 
 /// Accepts `plan` if each of its tasks fits its own goal, which its digest covers.
@@ -150,6 +167,16 @@ impl Admitted {
                     task.member.host
                 ))
             })
+    }
+
+    /// Whether `task` makes a node with this ID join, although another member with it stays.
+    pub fn displaces_member(&self, task: &MachineTask, node_id: &str) -> bool {
+        let is_itself = !task.member.is_new && task.member.name == node_id;
+        matches!(
+            task.action,
+            Action::Join { .. } | Action::RequestJoin { .. }
+        ) && !is_itself
+            && self.staying.iter().any(|id| id.as_str() == node_id)
     }
 
     pub fn task(&self, index: usize) -> Option<&MachineTask> {

@@ -8,7 +8,7 @@ use std::{
 use quorate_api::{DeploymentResponse, client::ApiClient};
 use quorate_deployments::{Script, Target, script};
 use quorate_model::{
-    CommandTemplates, Deployment, Installation, JoinMethod, MachineAction, MachineTask,
+    CommandTemplates, Deployment, Installation, JoinMethod, MachineAction, MachineTask, MemberIds,
 };
 
 use super::{
@@ -150,6 +150,16 @@ impl Job {
             scripts = vec![quorate_deployments::reboot(&id)];
         }
         if let Some(installation) = found {
+            // The pods of a StatefulSet share their settings, so none is a clone of another.
+            if self.deployment.kind.membership_rules().ids == MemberIds::ChosenByNode
+                && !self.has_pods()
+                && let Some(id) = &installation.member_name
+                && self.admitted.displaces_member(task, id)
+            {
+                return Err(refused(format!(
+                    "{host} has the node_id {id}, and would take the place of the member with that ID. Give it its own node_id"
+                )));
+            }
             let warning = pods::check(
                 &self.admitted.goal,
                 &task.action,

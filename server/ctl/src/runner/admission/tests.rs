@@ -3,7 +3,9 @@
 
 use proptest::{prelude::*, sample::select};
 use quorate_api::Extensible;
-use quorate_model::{Picture, PlanStep, Quorum, TaskMember, TaskSnapshot};
+use quorate_model::{
+    MemberState, Picture, PictureMember, PlanStep, Quorum, Role, TaskMember, TaskSnapshot,
+};
 use serde_json::{Value, json};
 
 use super::*;
@@ -208,6 +210,32 @@ fn growing_keeps_no_unnamed_member_off() {
         )
         .is_err()
     );
+}
+
+#[test]
+fn new_node_may_not_have_the_id_of_a_member_that_stays() {
+    let goal = Goal::resize(4, vec!["h4".to_owned()]);
+    let mut sent = plan(&goal, &vec![("h4", JOIN)], 0);
+    let member = |id: &str| PictureMember {
+        id: id.into(),
+        name: id.to_owned(),
+        role: Role::Voter,
+        state: MemberState::InStep,
+        zone: None,
+        changed: false,
+        in_maintenance: false,
+    };
+    sent.before.members = ["stays", "leaves", "replaced"].map(member).to_vec();
+    sent.after.members = ["stays", "replaced", "new"].map(member).to_vec();
+    let mut removal = PlanStep::new(Task::Remove, 0);
+    removal.member_id = Some("replaced".into());
+    sent.steps.push(removal.into());
+    let admitted = admit("blue", &goal, &sent).unwrap();
+    let join = admitted.task(0).unwrap();
+    assert!(admitted.displaces_member(join, "stays"));
+    for id in ["leaves", "replaced", "new"] {
+        assert!(!admitted.displaces_member(join, id), "{id}");
+    }
 }
 
 #[test]
