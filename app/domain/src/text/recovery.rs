@@ -129,6 +129,12 @@ pub(crate) fn latest_is_ambiguous(newest: &str, source: &str) -> String {
     )
 }
 
+pub(crate) fn latest_is_unusable(newest: &str) -> String {
+    format!(
+        "The restore test of the latest snapshot, {newest}, shows that it is damaged or of another cluster. Name a snapshot by its ID: an older one, or this one to try it anyway."
+    )
+}
+
 pub(crate) fn no_source() -> String {
     "No member responds, and there is no usable snapshot. If a machine still has its data, name that member (--from).".to_owned()
 }

@@ -1,7 +1,10 @@
 //! Sources, refusals and the order of steps, for every outage of clusters with up to seven members.
 
 use quorate_domain::recovery;
-use quorate_model::{Goal, Installation, Kind, Level, ReasonCode, RecoveryStep as Step, Task};
+use quorate_model::{
+    Goal, Installation, Kind, Level, ReasonCode, RecoveryStep as Step, RestoreFailure, RestoreTest,
+    Task,
+};
 
 use super::{
     KINDS, MAJORITY_LOST, NOW, SNAPSHOTS, Scene, both_goals, goal, has_seal, lag, members_at,
@@ -116,6 +119,37 @@ fn snapshot_of_another_cluster_is_refused_and_is_never_the_latest() {
                 goal(None, Some("new"))
             );
         }
+    }
+}
+
+#[test]
+fn latest_is_refused_if_its_restore_test_blames_the_snapshot() {
+    for (failure, is_blamed) in [
+        (RestoreFailure::Damaged, true),
+        (RestoreFailure::OtherCluster, true),
+        (RestoreFailure::WrongKey, false),
+    ] {
+        let mut scene = Scene::new(Kind::Etcd, &[Stopped; 3], &[]);
+        let mut snapshots = scene.snapshots.iter_mut();
+        let newest = snapshots.find(|snapshot| snapshot.id == "new").unwrap();
+        newest.test = Some(RestoreTest {
+            cluster: scene.view.name.clone(),
+            snapshot: Some(newest.id.clone()),
+            snapshot_at: Some(newest.at),
+            at: NOW,
+            passed: false,
+            level: None,
+            failure: Some(failure),
+            text: String::new(),
+            program: None,
+            keys: None,
+            revision: None,
+            is_isolated: true,
+            duration_ms: 0,
+        });
+        let refuses = |id| is_refused(&scene, &goal(None, Some(id)), ReasonCode::InvalidGoal);
+        assert_eq!(refuses("latest"), is_blamed, "{failure:?}");
+        assert!(!refuses("new") && !refuses("old"), "{failure:?}");
     }
 }
 

@@ -241,7 +241,7 @@ fn choose<'a>(
     }
 }
 
-/// The newest snapshot, also if its test has failed: that is a warning, and no reason to take an older one unasked.
+/// The newest snapshot. If that is unusable, the user chooses: an older one loses more.
 fn latest<'a>(situation: &RecoverySituation<'a>) -> Result<&'a RestorableSnapshot, Vec<Check>> {
     let newest = situation
         .snapshots
@@ -260,6 +260,9 @@ fn latest<'a>(situation: &RecoverySituation<'a>) -> Result<&'a RestorableSnapsho
         {
             return Err(invalid(text::latest_is_ambiguous(&newest.id, source)));
         }
+    }
+    if sources::is_unusable(newest) {
+        return Err(invalid(text::latest_is_unusable(&newest.id)));
     }
     Ok(newest)
 }

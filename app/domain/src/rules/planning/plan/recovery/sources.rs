@@ -122,12 +122,6 @@ fn of_snapshot(
         .index
         .filter(|_| is_of_present_history(situation, snapshot));
     let loses_entries = highest.zip(index).map(|(all, own)| all.saturating_sub(own));
-    // Other failures may be those of the test, such as a wrong path.
-    let failure = snapshot.test.as_ref().and_then(|test| test.failure);
-    let is_unusable = matches!(
-        failure,
-        Some(RestoreFailure::Damaged | RestoreFailure::OtherCluster)
-    );
     let last_write = situation
         .state
         .memory
@@ -141,11 +135,19 @@ fn of_snapshot(
         name: text::snapshot_name(snapshot.at),
         state: text::snapshot_state(snapshot, is_foreign),
         loss: text::snapshot_loss(loses_ms, loses_entries),
-        is_available: !is_foreign && !is_unusable,
+        is_available: !is_foreign && !is_unusable(snapshot),
         index: snapshot.index,
         loses_entries,
         at: Some(snapshot.at),
     }
+}
+
+/// Whether its restore test blames the snapshot. Other failures may be those of the test, such as a wrong path.
+pub(super) fn is_unusable(snapshot: &RestorableSnapshot) -> bool {
+    matches!(
+        snapshot.test.as_ref().and_then(|test| test.failure),
+        Some(RestoreFailure::Damaged | RestoreFailure::OtherCluster)
+    )
 }
 
 /// Without a known ID, the newest snapshot defines the cluster.
