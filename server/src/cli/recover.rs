@@ -6,6 +6,7 @@ use clap::Args;
 use quorate_api::PlanResponse;
 use quorate_control::{database_cause, recovery_without_server};
 use quorate_ctl::{Exit, RecoveryArgs, output, print_recovery_options, print_runbook};
+use quorate_model::Goal;
 
 use super::{
     errors, privileges, serve,
@@ -55,13 +56,14 @@ impl RecoverArgs {
                 self.source.config.display()
             )
         })?;
-        let snapshots = restorable(&self.source, name)
-            .await
-            .unwrap_or_else(|error| {
-                let warning = format!("warning: snapshots are left out: {error:#}");
-                output::print_error_lines(warning);
-                Vec::new()
-            });
+        let snapshots = restorable(&self.source, name).await;
+        let are_snapshots_unknown = snapshots.is_err();
+        let snapshots = snapshots.unwrap_or_else(|error| {
+            let warning = format!("warning: snapshots are left out: {error:#}");
+            output::print_error_lines(warning);
+            Vec::new()
+        });
+        let goal = self.recovery.goal();
         if let Some(postgres) = &configuration.database
             && let Err(error) = postgres.inspect().await
         {
@@ -75,12 +77,28 @@ impl RecoverArgs {
             &setup,
             &configuration.data_dir,
             self.group.as_deref(),
-            &self.recovery.goal(),
+            &goal,
             &snapshots,
         )
         .await;
         if !self.json {
             print_recovery_options(&options);
+        }
+        let is_source_open = matches!(
+            goal,
+            Goal::Recover {
+                from: None,
+                from_snapshot: None,
+                undo: None,
+                ..
+            }
+        );
+        // While there is a leader, the default is a member anyway.
+        if are_snapshots_unknown && is_source_open && options.is_supported && !options.has_leader {
+            output::print_error(
+                "quorate: a snapshot may have newer data than any member, and none could be read. Correct that, or name a member with --from",
+            );
+            return Ok(Exit::Refused);
         }
         match plan.map(PlanResponse::from) {
             Ok(plan) if self.json => output::json(&plan),

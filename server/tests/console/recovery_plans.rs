@@ -457,6 +457,19 @@ mod full {
         assert!(printed.contains(key.trim()), "{printed}");
         assert!(!fs::exists(lost).unwrap());
     }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn recover_chooses_no_source_if_snapshots_cannot_be_read() {
+        let server = Server::start().await;
+        let file = server.path("quorate.toml");
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+        command.args(["recover", "sim", "--config", &file]);
+        command.args(["--no-key", "--storage", "unknown"]);
+        let output = command.output().await.unwrap();
+        assert_eq!(output.status.code(), Some(3), "{output:?}");
+        let printed = String::from_utf8(output.stderr).unwrap();
+        assert!(printed.contains("none could be read"), "{printed}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

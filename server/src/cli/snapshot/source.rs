@@ -235,6 +235,10 @@ pub async fn restorable(
             trusted_keys: keys.iter().cloned().collect(),
         })
         .collect();
+    anyhow::ensure!(
+        !found.is_empty() || (source.is_complete && source.listed.is_empty()),
+        "none is readable and signed by a trusted key. `quorate snapshot list` shows why"
+    );
     found.dedup_by(|one, other| one.id == other.id);
     found.sort_by_key(|snapshot| Reverse(snapshot.origin.sequence));
     Ok(found)
