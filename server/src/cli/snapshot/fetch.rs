@@ -1,6 +1,6 @@
 //! `quorate snapshot fetch`.
 
-use std::path::PathBuf;
+use std::{collections::BTreeSet, path::PathBuf};
 
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -54,7 +54,12 @@ impl FetchSnapshotArgs {
 
     async fn fetch(&self, source: &mut SnapshotSource) -> anyhow::Result<Exit> {
         let id = match self.id.as_str() {
-            LATEST => latest(source).await?.0,
+            LATEST => match latest(source).await? {
+                (id, 0) => id,
+                (id, _) => bail!(
+                    "the latest snapshot cannot be used. To fetch the newest one that can, name {id} in place of `latest`"
+                ),
+            },
             id => id.to_owned(),
         };
         source.listed.retain(|listed| listed.name.id == id);
@@ -124,7 +129,7 @@ impl FetchSnapshotArgs {
 
 /// The ID of the latest snapshot that passes the check of its signature. Warns of newer ones that do not, and
 /// returns their number too.
-pub(super) async fn latest(source: &SnapshotSource) -> anyhow::Result<(String, u64)> {
+pub(super) async fn latest(source: &SnapshotSource) -> anyhow::Result<(String, usize)> {
     if !source.is_complete {
         bail!(
             "a storage that cannot be listed may have a later snapshot; choose another one with --storage"
@@ -139,14 +144,14 @@ pub(super) async fn latest(source: &SnapshotSource) -> anyhow::Result<(String, u
     }
     let now = quorate_clock::now().plus_ms(CLOCK_TOLERANCE_MS);
     let mut good = Vec::<SnapshotManifest>::new();
-    let mut skipped = 0_u64;
+    let mut unusable = BTreeSet::<&String>::new();
     for chunk in source.listed.chunks(COMPARED) {
-        for (_, stored) in source.read(chunk).await {
+        for (listed, stored) in source.read(chunk).await {
             match stored {
                 Ok(stored) if stored.signature != Signature::UnknownKey => {
                     good.push(stored.manifest)
                 }
-                _ => skipped += u64::from(good.is_empty()),
+                _ => unusable.extend(good.is_empty().then_some(&listed.name.id)),
             }
         }
         // IDs from a clock that was ahead come first, although later snapshots may follow.
@@ -161,6 +166,9 @@ pub(super) async fn latest(source: &SnapshotSource) -> anyhow::Result<(String, u
     let earlier = good
         .iter()
         .filter(|manifest| manifest.origin.history != latest.origin.history);
+    // Another storage may have a good copy.
+    unusable.retain(|id| good.iter().all(|manifest| manifest.id != **id));
+    let skipped = unusable.len();
     if skipped > 0 {
         output::print_error(format!(
             "warning: skipped newer snapshots that are damaged or not signed by a trusted key: {skipped}. \

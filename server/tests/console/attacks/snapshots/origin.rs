@@ -86,7 +86,7 @@ async fn forge(machine: &Machine, forgery: Forgery, id: &str, other_id: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn forged_snapshots_are_refused_skipped_and_listed() {
+async fn forged_snapshots_are_refused_and_listed() {
     let machine = Machine::new();
     let server = machine.start(&scheduled_storage("backups", "")).await;
     let admin = &server.console.admin;
@@ -121,10 +121,14 @@ async fn forged_snapshots_are_refused_skipped_and_listed() {
             assert!(printed.contains(problem), "{forgery:?}: {printed}");
         }
         let (file, printed) = fetch(&configuration, &[&["latest"][..], &keys].concat());
+        assert_eq!(file, None, "{printed}");
+        assert!(printed.contains("by a trusted key: 4."), "{printed}");
+        assert!(printed.contains(&format!("name {genuine_id}")), "{printed}");
+        let named = [&[genuine_id.as_str()][..], &keys].concat();
+        let (file, printed) = fetch(&configuration, &named);
         assert_eq!(file, Some(fs::read(&genuine).unwrap()), "{printed}");
         assert!(printed.starts_with(&genuine_id), "{printed}");
         assert!(printed.contains("signature valid"), "{printed}");
-        assert!(printed.contains("by a trusted key: 4."), "{printed}");
         assert!(!printed.contains(UNCHECKED), "{printed}");
     }
 
