@@ -302,6 +302,14 @@ fn why_not_replicating(view: &ClusterView, member: &MemberView) -> String {
     })
 }
 
+/// Whether a store is full, or nearly. The alarm for that has no hazard, unlike one about damaged data.
+fn is_space_needed(view: &ClusterView) -> bool {
+    view.issues.iter().any(|issue| {
+        issue.code == IssueCode::StoreNearlyFull
+            || (issue.code == IssueCode::BackendAlarm && issue.restriction.is_none())
+    })
+}
+
 /// The worst level among `checks`.
 #[must_use]
 pub fn worst(checks: &[Check]) -> Level {
@@ -468,7 +476,7 @@ impl Checks<'_> {
         let meanwhile = projected_quorum::during_absence(self.view, id);
         if !meanwhile.holds() {
             let text = text::quorum_lost_meanwhile(member.label(), &meanwhile);
-            if self.view.quorum.voters < 3 && self.is_space_needed() {
+            if self.view.quorum.voters < 3 && is_space_needed(self.view) {
                 self.warn(ReasonCode::QuorumWouldBeLost, text)
             } else {
                 self.refuse(ReasonCode::QuorumWouldBeLost, text)
@@ -485,15 +493,6 @@ impl Checks<'_> {
         if self.view.is_led_by(id) {
             self.warn(ReasonCode::LeaderLast, text::leader_last(member.label()));
         }
-    }
-
-    fn is_space_needed(&self) -> bool {
-        let is_about_space =
-            |code| matches!(code, IssueCode::StoreNearlyFull | IssueCode::BackendAlarm);
-        self.view
-            .issues
-            .iter()
-            .any(|issue| is_about_space(issue.code))
     }
 
     fn compact(&mut self) {

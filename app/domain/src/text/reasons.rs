@@ -188,6 +188,9 @@ pub fn restricted(kind: Kind, hazard: Hazard, verb: Verb, issue: &str) -> String
         }
         (Hazard::Unhealthy, _) => return of_backend(kind).unhealthy_warning(issue),
         (Hazard::DamagedData, Verb::Disarm) => "Replace the damaged member first.",
+        (Hazard::DamagedData, Verb::Compact) => {
+            "Compacting deletes the revisions that show the difference. Unless a store is full, replace the damaged member first."
+        }
         (Hazard::DamagedData, Verb::Snapshot) => "A snapshot might contain the wrong data.",
         (Hazard::DamagedData, Verb::Transfer | Verb::AddLearner | Verb::Promote) => {
             "The wrong data could spread."

@@ -7,7 +7,7 @@ use quorate_model::{
     MemberId, MemberView, ReasonCode, Restriction, Verb,
 };
 
-use super::{Checks, snapshot_source};
+use super::{Checks, is_space_needed, snapshot_source};
 use crate::text;
 
 /// Whether an action depends on a member that an issue is about.
@@ -127,7 +127,7 @@ const fn level(hazard: Hazard, verb: Verb, involved: Involved, affects_leader: b
         // The alarm keeps clients from reading and writing wrong data.
         (Hazard::DamagedData, Disarm) => [Refuse, Refuse, Warn, Refuse],
         // Old revisions show where the data differs.
-        (Hazard::DamagedData, Compact) => WARNED,
+        (Hazard::DamagedData, Compact) => NEVER,
         (Hazard::DamagedData, Defragment | CheckIntegrity) => ALWAYS,
 
         // A leader never dials its own address. The next one would, reach itself, and step down.
@@ -236,8 +236,14 @@ fn level_for(
     };
     let affects_leader = members.iter().any(|id| view.is_led_by(id));
     let level = level(restriction.hazard, verb, involved, affects_leader);
-    // The membership of a learner decides nothing.
-    if restriction.hazard == Hazard::OtherMembership && !members.iter().any(votes) {
+    let is_only_warned = match restriction.hazard {
+        // The membership of a learner decides nothing.
+        Hazard::OtherMembership => !members.iter().any(votes),
+        // A full store takes no writes.
+        Hazard::DamagedData => verb == Verb::Compact && is_space_needed(view),
+        _ => false,
+    };
+    if is_only_warned {
         level.min(Warn)
     } else {
         level
