@@ -358,10 +358,12 @@ impl Backend for Openbao {
     }
 
     async fn process_start(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<String> {
+        self.node(url, wait).confirm_identity().await?;
         self.read_process_start(member, url, wait).await
     }
 
     async fn traffic(&self, member: &MemberId, url: &Url, wait: Duration) -> Option<TrafficReport> {
+        self.node(url, wait).confirm_identity().await?;
         self.read_traffic(member, url, wait).await
     }
 

@@ -182,7 +182,7 @@ mod tests {
             "&lt;anna&gt; (local/0193)",
             "as entered at sign-in",
             "in 1,200 entries",
-            "backups of the data directory",
+            "manual or scheduled backups",
             "action=\"/q/access/erase\"",
             "name=\"confirmed\"",
         ] {

@@ -7,7 +7,7 @@
 //! The file has 32 random bytes in base64. An encrypted secret is a random nonce, followed by the ciphertext of
 //! ChaCha20-Poly1305. Read the key for each use: an administrator may put it back while Quorate runs.
 
-use std::{fs::File, io, io::Read as _, path::Path};
+use std::{io, path::Path};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use parking_lot::Mutex;
@@ -24,7 +24,6 @@ use super::secrets::random;
 use crate::{ControlError, Result};
 
 pub(crate) const SECRETS_KEY_FILE: &str = "secrets.key";
-const MAX_FILE_BYTES: u64 = 1_024;
 
 pub(crate) struct SecretsKey(LessSafeKey);
 
@@ -47,9 +46,7 @@ impl SecretsKey {
     }
 
     fn read(file: &Path) -> io::Result<Self> {
-        let mut text = String::new();
-        let mut start = File::open(file)?.take(MAX_FILE_BYTES);
-        start.read_to_string(&mut text)?;
+        let text = quorate_limits::read_text(file)?;
         Self::from_bytes(&STANDARD.decode(text.trim()).unwrap_or_default())
     }
 

@@ -173,6 +173,7 @@ const COVERED: &[&str] = &[
     "plans.resume_with_proof",
     "plans.cancel",
     "plans.confirm",
+    "plans.skip",
     "plans.claim",
     "plans.report",
     "policies.pause",

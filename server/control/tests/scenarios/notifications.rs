@@ -79,6 +79,17 @@ impl Receiver {
         (starts.count(), ended.len())
     }
 
+    /// In the order in which they were sent.
+    pub fn severities_of(&self, (code, member): Subject) -> Vec<quorate_model::Severity> {
+        let accepted = self.accepted.lock().unwrap();
+        let issues = accepted.iter().flat_map(|notification| &notification.issues);
+        issues
+            .map(|sent| &sent.issue)
+            .filter(|issue| issue.code == code && issue.member.as_ref().map(MemberId::as_str) == member)
+            .map(|issue| issue.severity)
+            .collect()
+    }
+
     pub async fn wait_for_reports(&self, subject: Subject, firing: usize, resolved: usize) {
         wait::for_some("the receiver is notified", WAIT_LIMIT, async || {
             (self.reports_about(subject) == (firing, resolved)).then_some(())

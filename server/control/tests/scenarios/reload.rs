@@ -222,7 +222,8 @@ async fn receiver_continues_and_learns_of_removal() {
     test.reload(with_second).await.unwrap();
     test.fixture.cluster.kill("n4");
     second.wait_for_reports(N4_SILENT, 1, 0).await;
-    assert_eq!(second.reports_about(N2_SILENT), (0, 0), "not repeated");
+    let sent = [first.severities_of(N2_SILENT), second.severities_of(N2_SILENT)].concat();
+    assert!(sent.is_sorted_by(|earlier, later| earlier < later), "only a rise is sent again: {sent:?}");
     assert_eq!(first.reports_about(N4_SILENT), (0, 0));
 
     let without_cluster = |reload: &mut Reload| {
@@ -230,7 +231,8 @@ async fn receiver_continues_and_learns_of_removal() {
         reload.clusters.clear();
     };
     test.reload(without_cluster).await.unwrap();
-    second.wait_for_reports(N2_SILENT, 0, 1).await;
+    let has_ended = async || second.reports_about(N2_SILENT).1 == 1;
+    wait::until("its end is reported", WAIT_LIMIT, has_ended).await;
 }
 
 #[tokio::test]

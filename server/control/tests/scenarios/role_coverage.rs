@@ -98,6 +98,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "plans.resume_with_proof",
             "plans.cancel",
             "plans.confirm",
+            "plans.skip",
             "plans.claim",
             "plans.report",
             "policies.pause",

@@ -55,6 +55,8 @@ pub(crate) struct Recipients {
     /// Voters that have left, and their addresses.
     left: BTreeSet<MemberId>,
     left_addresses: BTreeSet<Url>,
+    /// The addresses of those that a recovery has dropped.
+    dropped_addresses: BTreeSet<Url>,
     /// Addresses that count as members' for a while, with the other cluster IDs that they may show.
     admitted: Recent<Url, (Vec<String>, Instant)>,
 }
@@ -100,11 +102,17 @@ impl Recipients {
         }
     }
 
+    /// What creates new tokens goes to no voter that a recovery has dropped, even if it leads a membership again.
+    pub(crate) fn allows_login(&self, url: &Url) -> bool {
+        !self.dropped_addresses.contains(url)
+    }
+
     /// Takes the voters that have left. `has_reached_member` also counts earlier runs of Quorate.
     pub(crate) fn recall(&mut self, lineage: &Lineage, has_reached_member: bool) {
         let addresses = lineage.retired.iter();
         let addresses = addresses.filter_map(|node| origin(node.api_address.as_deref()?).ok());
-        self.left_addresses = addresses.chain(retired_urls(lineage)).collect();
+        self.dropped_addresses = retired_urls(lineage).into_iter().collect();
+        self.left_addresses = addresses.chain(self.dropped_addresses.clone()).collect();
         self.left = lineage.retired.iter().map(|node| node.id.clone()).collect();
         self.has_reached_member |= has_reached_member;
     }

@@ -121,7 +121,7 @@ fn choose_target(responses: &[NodeResponse], state: &State<Openbao>) -> Option<T
     let own = responses
         .iter()
         .filter(|node| node.cluster_id == cluster_id && node.reported.sys_leader.is_some())
-        .filter(|node| node.withheld.is_none());
+        .filter(|node| node.withheld.is_none() && state.recipients.allows_login(&node.url));
     // A removed leader may still claim to lead, but the others do not name it.
     let agreeing = |node: &NodeResponse| {
         let named = ServerStatus::names_leader(node);

@@ -264,6 +264,12 @@ impl NodeClient<'_> {
         Ok((health?, sys_leader, is_identified))
     }
 
+    /// Precedes calls outside of polls. Behind a proxy, an open connection can lead to another node by now.
+    pub async fn confirm_identity(&self) -> Option<()> {
+        let (_, _, is_identified) = self.read_status().await.ok()?;
+        is_identified.then_some(())
+    }
+
     /// Sends no token. A sealed node does not name its cluster.
     pub async fn has_data_of(&self, cluster_id: Option<&str>) -> Option<bool> {
         let health = self.health().await.ok()?.health.ok()?;

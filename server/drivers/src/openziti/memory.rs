@@ -47,6 +47,8 @@ pub(crate) struct Memory {
     pub(super) integrity_error: Option<Note>,
     /// Selects the name of the next snapshot; `None` before the first one.
     pub(super) snapshot_turn: Option<u64>,
+    /// The controllers that have reported a separate cluster. They are no members, so they get no further sign-in.
+    pub(super) apart: std::collections::BTreeSet<url::Url>,
 }
 
 /// OpenZiti changes a role by removing the member and adding it again. In between it does not
@@ -163,6 +165,15 @@ pub(super) fn learn(
         return;
     };
     let memory = &mut state.memory;
+    for node in own.iter().filter(|node| node.is_trusted()) {
+        let rows = node.reported.rows.iter().flatten();
+        let voters: Vec<MemberId> = rows.filter(|row| row.voter).map(|row| row.id.as_str().into()).collect();
+        if !voters.is_empty() && voters.iter().all(|id| current.member(id).is_none()) {
+            memory.apart.insert(node.url.clone());
+        } else {
+            memory.apart.remove(&node.url);
+        }
+    }
     for before in state
         .membership
         .iter()

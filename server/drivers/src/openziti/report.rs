@@ -87,7 +87,7 @@ pub(super) fn complete_notes(poll: &Poll<'_, Openziti>, notes: &mut Vec<Note>) {
     if let Some(current) = current_members(poll.own, &poll.state.memory.evidence) {
         let unconfirmed = current.unconfirmed.iter().cloned();
         notes.extend(unconfirmed.map(|member| Note::MaybeNoMember { member }));
-        notes.extend(apart(poll.own, &current.membership));
+        notes.extend(apart(poll));
         notes.extend(still_running(poll, &current));
         notes.extend(left_outside(poll, &current.membership));
     }
@@ -109,18 +109,10 @@ pub(super) fn complete_notes(poll: &Poll<'_, Openziti>, notes: &mut Vec<Note>) {
 }
 
 /// Controllers of the same network that form a separate cluster.
-fn apart(own: &[&NodeResponse], membership: &Membership) -> Option<Note> {
-    let voters = |node: &NodeResponse| -> Vec<MemberId> {
-        let rows = node.reported.rows.iter().flatten().filter(|row| row.voter);
-        rows.map(|row| MemberId::from(row.id.as_str())).collect()
-    };
-    let elsewhere = |node: &&&NodeResponse| {
-        let voters = voters(node);
-        !voters.is_empty() && voters.iter().all(|id| membership.member(id).is_none())
-    };
-    let addresses: Vec<String> = own
-        .iter()
-        .filter(elsewhere)
+fn apart(poll: &Poll<'_, Openziti>) -> Option<Note> {
+    let nodes = poll.own.iter();
+    let addresses: Vec<String> = nodes
+        .filter(|node| node.answered() && poll.state.memory.apart.contains(&node.url))
         .map(|node| node.address())
         .collect();
     (!addresses.is_empty()).then_some(Note::TwoClusters { addresses })

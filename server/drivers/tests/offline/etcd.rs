@@ -59,6 +59,8 @@ fn lines(folder: &str, name: &str) -> RecordedResponses {
     for (line, file) in [(STATUS, "status"), (LIST, "list"), (VARIABLES, "variables")] {
         lines.insert(line.to_owned(), at(folder, &format!("{file}-{name}")));
     }
+    // The refusal of a watch has the same header.
+    lines.insert("POST /v3/watch".to_owned(), at(folder, &format!("status-{name}")));
     lines.insert(RANGE.to_owned(), at(folder, "range-open"));
     lines.insert(
         "POST /v3/maintenance/snapshot".to_owned(),

@@ -366,12 +366,12 @@ pub async fn runs_supported_verbs(
         panic!("{taken:?}")
     };
     let snapshot = receipt.snapshot.expect("a snapshot's receipt");
-    assert!(snapshot.index.is_some());
     if observation.kind == Kind::Openziti {
-        // The snapshot stays on the controller.
+        // The snapshot stays on the controller, which reports no index.
         assert!(snapshot.file.is_none() && snapshot.member.is_some());
         return id;
     }
+    assert!(snapshot.index.is_some());
     assert!(snapshot.sha256.is_some());
     let written = std::fs::metadata(snapshot.file.expect("a file"))
         .unwrap()

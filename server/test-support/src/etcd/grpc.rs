@@ -70,7 +70,7 @@ const CHUNK: Fields = &[("remaining_bytes", 2, Number), ("blob", 3, Base64)];
 const SNAPSHOT: &str = "maintenance/snapshot";
 
 /// Each method, its path at the gateway, and the fields of its response.
-const METHODS: [(&str, &str, Fields); 12] = [
+const METHODS: [(&str, &str, Fields); 13] = [
     ("Maintenance/Status", "maintenance/status", STATUS),
     ("Maintenance/Snapshot", SNAPSHOT, CHUNK),
     ("Cluster/MemberList", "cluster/member/list", MEMBERS),
@@ -89,6 +89,7 @@ const METHODS: [(&str, &str, Fields); 12] = [
     ),
     ("Lease/LeaseRevoke", "lease/revoke", &[HEADER]),
     ("KV/Range", "kv/range", &[HEADER]),
+    ("Watch/Watch", "watch", &[HEADER]),
     (
         "Auth/Authenticate",
         "auth/authenticate",

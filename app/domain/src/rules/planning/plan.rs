@@ -93,6 +93,10 @@ pub fn plan(goal: &Goal, subject: &Subject<'_>) -> Result<Plan, Vec<Check>> {
             text::plan_is_open(&open.title),
         ));
     }
+    // Each restart needs a grant.
+    if view.read_only && matches!(goal, Goal::Restart { .. }) {
+        return Err(refusal(ReasonCode::ReadOnly, text::read_only()));
+    }
     let drafts = match subject.group_table {
         Some(group_table) => plan_program(goal, subject, group_table)?,
         None => {

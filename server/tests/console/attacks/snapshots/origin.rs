@@ -88,7 +88,9 @@ async fn forge(machine: &Machine, forgery: Forgery, id: &str, other_id: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn forged_snapshots_are_refused_and_listed() {
     let machine = Machine::new();
-    let server = machine.start(&scheduled_storage("backups", "")).await;
+    let both = format!("[{CLUSTER:?}, {OTHER_CLUSTER:?}]");
+    let storage = scheduled_storage("backups", "").replace(&format!("[{CLUSTER:?}]"), &both);
+    let server = machine.start(&storage).await;
     let admin = &server.console.admin;
     let other_id = server.take_as(admin, OTHER_CLUSTER, Some("backups")).await;
     let genuine_id = server.take().await;

@@ -16,22 +16,9 @@ use super::{
 };
 use crate::advice::{next_steps, wait_until_resolved};
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
-    ReadOnly,
-    ReadWrite,
-}
-
-async fn watch_etcd(cluster: &etcd::Cluster, mode: Mode) -> Console {
+async fn watch_etcd(cluster: &etcd::Cluster) -> Console {
     let seeds = cluster.nodes.iter().map(|node| node.client.clone());
-    Console::start_with(
-        Kind::Etcd,
-        driver(Kind::Etcd, seeds.collect(), ""),
-        |settings| {
-            settings.clusters.last_mut().unwrap().registration.read_only = mode == Mode::ReadOnly;
-        },
-    )
-    .await
+    Console::start(Kind::Etcd, driver(Kind::Etcd, seeds.collect(), "")).await
 }
 
 /// The names of the members, with the leader first.
@@ -83,7 +70,7 @@ async fn moved_followers_keep_the_leader_running() {
         ..etcd::Shape::default()
     };
     let mut cluster = etcd::start(shape).await;
-    let console = watch_etcd(&cluster, Mode::ReadOnly).await;
+    let console = watch_etcd(&cluster).await;
     let [leader, first, second] = roles(&cluster).await;
     let maintenance = console.request_stop(first, json!({})).await.unwrap();
     cluster.move_peer(first);
@@ -151,7 +138,7 @@ async fn cut_and_repair(version: etcd::Version) {
         ..etcd::Shape::default()
     })
     .await;
-    let console = watch_etcd(&cluster, Mode::ReadWrite).await;
+    let console = watch_etcd(&cluster).await;
     let [leader, first, second] = roles(&cluster).await;
     cluster
         .network
@@ -200,7 +187,7 @@ async fn expired_peer_certificates_refuse_stops() {
     for name in names {
         certificates.issue(name, Some(Duration::from_secs(1)));
     }
-    let console = watch_etcd(&cluster, Mode::ReadWrite).await;
+    let console = watch_etcd(&cluster).await;
     let [leader, follower, _] = roles(&cluster).await;
     next_steps(&console, "certificate-expires", None, "before you restart").await;
     wait_for_write(&cluster, follower).await;
@@ -234,7 +221,7 @@ async fn forgotten_force_option_refuses_the_restart() {
         };
         cluster.until("the promotion", 60, is_promoted).await;
     }
-    let console = watch_etcd(&cluster, Mode::ReadWrite).await;
+    let console = watch_etcd(&cluster).await;
     next_steps(&console, "cannot-restart", None, "Remove the option").await;
     assert_refused(&console, "n1", "--force-new-cluster").await;
 
