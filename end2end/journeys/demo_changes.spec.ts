@@ -89,7 +89,7 @@ test("finds its change when the response is lost", async ({ ownDemo, signedIn })
     { times: 1 },
   );
 
-  const dialog = await cluster.openDialog("Transfer leadership");
+  const dialog = await cluster.openDialog("Transfer leadership", before.member);
   await dialog.getByLabel(/^Reason/).fill("Journey: a lost response");
   const confirm = dialog.getByRole("button", { name: "Transfer leadership", exact: true });
   await expect(confirm).not.toHaveAttribute("aria-disabled", "true", { timeout: 20_000 });

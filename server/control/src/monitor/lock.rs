@@ -2,7 +2,14 @@
 //!
 //! The lock is written only for work that the audit log records, so it has no entries of its own.
 
-use std::{collections::BTreeMap, sync::{Arc, atomic::{AtomicBool, Ordering}}, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 use quorate_domain::{preflight, text};
@@ -195,7 +202,10 @@ impl Monitor {
             let began = Instant::now();
             let written = cluster.client.write_lock(&reading, wanted.as_ref()).await;
             let is_denied = written == Err(LockError::Denied);
-            cluster.lock.is_write_denied.store(is_denied, Ordering::Relaxed);
+            cluster
+                .lock
+                .is_write_denied
+                .store(is_denied, Ordering::Relaxed);
             cluster.set_lock_state(cluster.lock.state_if_free());
             written?;
             *written_at = Some(began);

@@ -82,10 +82,14 @@ impl Receiver {
     /// In the order in which they were sent.
     pub fn severities_of(&self, (code, member): Subject) -> Vec<quorate_model::Severity> {
         let accepted = self.accepted.lock().unwrap();
-        let issues = accepted.iter().flat_map(|notification| &notification.issues);
+        let issues = accepted
+            .iter()
+            .flat_map(|notification| &notification.issues);
         issues
             .map(|sent| &sent.issue)
-            .filter(|issue| issue.code == code && issue.member.as_ref().map(MemberId::as_str) == member)
+            .filter(|issue| {
+                issue.code == code && issue.member.as_ref().map(MemberId::as_str) == member
+            })
             .map(|issue| issue.severity)
             .collect()
     }

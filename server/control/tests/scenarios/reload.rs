@@ -222,8 +222,15 @@ async fn receiver_continues_and_learns_of_removal() {
     test.reload(with_second).await.unwrap();
     test.fixture.cluster.kill("n4");
     second.wait_for_reports(N4_SILENT, 1, 0).await;
-    let sent = [first.severities_of(N2_SILENT), second.severities_of(N2_SILENT)].concat();
-    assert!(sent.is_sorted_by(|earlier, later| earlier < later), "only a rise is sent again: {sent:?}");
+    let sent = [
+        first.severities_of(N2_SILENT),
+        second.severities_of(N2_SILENT),
+    ]
+    .concat();
+    assert!(
+        sent.is_sorted_by(|earlier, later| earlier < later),
+        "only a rise is sent again: {sent:?}"
+    );
     assert_eq!(first.reports_about(N4_SILENT), (0, 0));
 
     let without_cluster = |reload: &mut Reload| {

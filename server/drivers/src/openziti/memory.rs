@@ -167,7 +167,10 @@ pub(super) fn learn(
     let memory = &mut state.memory;
     for node in own.iter().filter(|node| node.is_trusted()) {
         let rows = node.reported.rows.iter().flatten();
-        let voters: Vec<MemberId> = rows.filter(|row| row.voter).map(|row| row.id.as_str().into()).collect();
+        let voters: Vec<MemberId> = rows
+            .filter(|row| row.voter)
+            .map(|row| row.id.as_str().into())
+            .collect();
         if !voters.is_empty() && voters.iter().all(|id| current.member(id).is_none()) {
             memory.apart.insert(node.url.clone());
         } else {

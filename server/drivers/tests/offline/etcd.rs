@@ -60,7 +60,10 @@ fn lines(folder: &str, name: &str) -> RecordedResponses {
         lines.insert(line.to_owned(), at(folder, &format!("{file}-{name}")));
     }
     // The refusal of a watch has the same header.
-    lines.insert("POST /v3/watch".to_owned(), at(folder, &format!("status-{name}")));
+    lines.insert(
+        "POST /v3/watch".to_owned(),
+        at(folder, &format!("status-{name}")),
+    );
     lines.insert(RANGE.to_owned(), at(folder, "range-open"));
     lines.insert(
         "POST /v3/maintenance/snapshot".to_owned(),

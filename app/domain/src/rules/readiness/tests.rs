@@ -253,9 +253,12 @@ fn missing_settings_name_key_and_file() {
     assert_gap(&[Replace], Missing, "join_allowed = ", |site| {
         site.joining.examples = vec!["https://db-0.example:8200".to_owned()]
     });
-    assert_gap(&[Restart, Replace, Restore], Missing, "read_only = true", |site| {
-        site.state.registration.read_only = true
-    });
+    assert_gap(
+        &[Restart, Replace, Restore],
+        Missing,
+        "read_only = true",
+        |site| site.state.registration.read_only = true,
+    );
     assert_gap(
         &[Restart, Replace, Restore],
         Missing,
@@ -315,9 +318,12 @@ fn stateful_set_without_uid_needs_an_inspection() {
 
 #[test]
 fn read_only_says_that_it_grants_no_stops() {
-    assert_gap(&[Restart, Replace, Restore], Missing, "grants no stops", |site| {
-        site.state.registration.read_only = true
-    });
+    assert_gap(
+        &[Restart, Replace, Restore],
+        Missing,
+        "grants no stops",
+        |site| site.state.registration.read_only = true,
+    );
 }
 
 #[test]

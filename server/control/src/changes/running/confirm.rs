@@ -44,7 +44,11 @@ impl RunningChange {
         let is_locked = match lock.hold().await {
             Ok(is_locked) => is_locked,
             // A transfer is the repair for a leader that cannot write, and it changes no member.
-            Err(refusal) if refusal.code == ReasonCode::NoLock && change.action.verb() == Verb::Transfer => false,
+            Err(refusal)
+                if refusal.code == ReasonCode::NoLock && change.action.verb() == Verb::Transfer =>
+            {
+                false
+            }
             Err(refusal) => return Some(refusal.text),
         };
         let unsettled_until = self.monitor.unsettled_until();

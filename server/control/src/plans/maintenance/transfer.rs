@@ -166,10 +166,15 @@ impl Maintenances {
         let was_turned_down = last.into_iter().flatten().any(|change| {
             is_transfer(&change)
                 && change.state != ChangeState::Succeeded
-                && change.ended_at.is_some_and(|at| now.since(at) < REQUEST_AGAIN_MS)
+                && change
+                    .ended_at
+                    .is_some_and(|at| now.since(at) < REQUEST_AGAIN_MS)
         });
         let monitor = self.monitor.clusters.get(cluster)?;
-        if was_turned_down || !self.needs_approval(&monitor) || self.needs_step_up(&monitor, operator) {
+        if was_turned_down
+            || !self.needs_approval(&monitor)
+            || self.needs_step_up(&monitor, operator)
+        {
             return None;
         }
         let view = monitor.view(now);
