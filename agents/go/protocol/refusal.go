@@ -112,14 +112,16 @@ type problem struct {
 	Detail   string      `json:"detail"`
 	Leader   *LeaderHint `json:"leader"`
 	Revision *string     `json:"revision"`
-	*publicIdentity
 }
 
 func (r *Refusal) write(w http.ResponseWriter) {
-	body, err := json.Marshal(problem{
+	body, err := json.Marshal(struct {
+		problem
+		*publicIdentity
+	}{problem{
 		Type: "about:blank", Title: http.StatusText(r.Status), Status: r.Status,
-		Code: r.Code, Detail: r.Text, Leader: r.Leader, Revision: r.Revision, publicIdentity: r.node,
-	})
+		Code: r.Code, Detail: r.Text, Leader: r.Leader, Revision: r.Revision,
+	}, r.node})
 	if err != nil {
 		body = []byte(`{"code":"agent-fault","detail":"The answer could not be written."}`)
 	}
