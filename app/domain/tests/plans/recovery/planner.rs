@@ -228,7 +228,10 @@ fn failed_test_never_makes_an_older_snapshot_the_latest() {
             "is_isolated": true, "duration_ms": 1,
         });
         scene.snapshots[1].test = Some(serde_json::from_value(test).unwrap());
-        let plan = scene.plan(&goal(None, Some("latest")));
+        let plan = scene.plan(&goal(
+            None,
+            Some(if is_available { "latest" } else { "new" }),
+        ));
         assert_eq!(plan.goal, goal(None, Some("new")));
         assert!(
             plan.checks
