@@ -203,11 +203,7 @@ async fn read_only_server_answers_and_grants_nothing() {
     let (writer, reader) = tokio::join!(cluster.serve(""), cluster.serve("read_only = true"));
     let members = followers(&healthy(&reader).await);
     assert!(may_stop(&reader, &members[0]).await);
-    for body in [
-        json!({}),
-        json!({ "force": true }),
-        json!({ "wait_ms": 60_000 }),
-    ] {
+    for body in [json!({}), json!({ "force": true }), json!({ "wait": true })] {
         let refusal = request_stop(&reader, &members[0], body).await.unwrap_err();
         assert!(refusal.contains("Read-only mode"), "{refusal}");
     }
@@ -283,9 +279,10 @@ async fn token_without_the_lock_makes_changes_and_readiness_has_the_step() {
         )
     })
     .await;
+    let programs = cluster.nodes[0].program.parent().unwrap().display();
     let mut shell = process::command("/bin/sh");
-    shell.args(["-c", &command]).env("BAO_TOKEN", &cluster.root);
-    shell.env("PATH", cluster.nodes[0].program.parent().unwrap());
+    shell.args(["-c", &format!("PATH={programs}\n{command}")]);
+    shell.env("BAO_TOKEN", &cluster.root);
     process::succeed(shell).await;
     wait::until("it has the lock", 20, async || !warns().await).await;
     let member = &followers(&healthy(&program).await)[0];

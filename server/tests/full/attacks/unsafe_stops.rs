@@ -52,7 +52,7 @@ async fn maintenance_of_the_leader_requests_a_transfer_that_needs_approval() {
         .await
         .unwrap_err();
     assert!(refusal.contains("waits for approval"), "{refusal}");
-    let queued = request_stop(&program, &leader, json!({ "wait_ms": 120_000 })).await;
+    let queued = request_stop(&program, &leader, json!({ "wait": true })).await;
     let path = format!("/maintenance/{}", queued.unwrap()["id"].as_str().unwrap());
     let names_change = |stop: &Value| {
         stop["waiting_for"]
