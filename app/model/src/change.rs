@@ -127,6 +127,12 @@ pub struct Change {
 }
 
 impl Change {
+    /// The step of a plan has only a copy of the plan's approvals.
+    #[must_use]
+    pub const fn has_own_approvals(&self) -> bool {
+        self.approvals.is_some() && !matches!(self.part_of, Some(PartOf::Plan(_)))
+    }
+
     /// What remains to be done manually, given its outcome.
     #[must_use]
     pub fn advice(&self) -> &[String] {

@@ -56,9 +56,15 @@ impl ApprovalService {
         };
         let scope = self.monitor.scope(subject.cluster());
         for verb in subject.verbs() {
+            let permission = match subject {
+                Subject::Change(change) => {
+                    Permission::of_change(&change.action, change.part_of.as_ref())
+                }
+                Subject::Plan(_) => Permission::Act(verb),
+            };
             if !self
                 .access
-                .has_permission(&operator, Permission::Act(verb), Some(scope.get()))
+                .has_permission(&operator, permission, Some(scope.get()))
                 .await?
             {
                 // Without a name, because the entry about this is Quorate's own.

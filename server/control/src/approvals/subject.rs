@@ -108,10 +108,7 @@ impl<'a> Subject<'a> {
 
     pub(crate) fn stage(self) -> Stage {
         match self {
-            // The step of a plan has a copy of the plan's approvals.
-            Self::Change(change) if change.approvals.is_none() || change.part_of.is_some() => {
-                Stage::Begun
-            }
+            Self::Change(change) if !change.has_own_approvals() => Stage::Begun,
             Self::Change(change) => Stage::of(change.state),
             Self::Plan(plan) => Stage::of_plan(plan),
         }

@@ -64,6 +64,8 @@ fn learn_recipients<B: Backend>(
     learn(backend, &mut state, responses, details);
     let known = state.known_cluster();
     state.recipients.learn(&known, responses);
+    let leader = find_leader(&own(responses, known.cluster_id.as_deref()));
+    state.recipients.set_leaderless(leader.is_none());
     state.recipients.allows_any_withheld(&known, responses)
 }
 

@@ -50,6 +50,8 @@ pub(crate) struct Recipients {
     missing: BTreeSet<MemberId>,
     /// No address of a member responded then.
     is_cut_off: bool,
+    /// No member led then.
+    is_leaderless: bool,
     /// An address of a member has responded before, so the seeds are not the only way to the cluster.
     has_reached_member: bool,
     /// Voters that have left, and their addresses.
@@ -72,6 +74,10 @@ impl Recipients {
         }
         if !known.is_own(cluster_id) {
             return false;
+        }
+        // Voters that a recovery has dropped can take the cluster over, and only their configuration shows that.
+        if self.is_leaderless && identity.is_active && self.dropped_addresses.contains(url) {
+            return true;
         }
         let member = identity.member.as_ref();
         let is_member = member.is_some_and(|id| known.members.contains_key(id));
@@ -129,6 +135,10 @@ impl Recipients {
         self.missing = missing.map(|(id, _)| id.clone()).collect();
         self.is_cut_off = !responding.iter().any(|url| known.is_member_address(url));
         self.has_reached_member |= !self.is_cut_off;
+    }
+
+    pub(crate) const fn set_leaderless(&mut self, is_leaderless: bool) {
+        self.is_leaderless = is_leaderless;
     }
 
     /// Lets the nodes of a running recovery get the credential, although they may be no members yet.

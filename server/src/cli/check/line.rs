@@ -79,11 +79,13 @@ impl CheckLine {
 
     pub fn of_issue(cluster: &str, issue: &Issue) -> Self {
         // A cluster of one voter and a backend without authentication may be intended, and must be
-        // able to pass.
+        // able to pass. So must one that works with its saved addresses.
         let result = match (issue.code, issue.severity) {
-            (IssueCode::ToleranceNone | IssueCode::NoAuthentication, _) | (_, Severity::Info) => {
-                CheckMark::Warning
-            }
+            (
+                IssueCode::ToleranceNone | IssueCode::NoAuthentication | IssueCode::SeedsOutdated,
+                _,
+            )
+            | (_, Severity::Info) => CheckMark::Warning,
             _ => CheckMark::Failure,
         };
         let next_steps = issue.next_steps.iter().map(|step| Advice {

@@ -170,11 +170,12 @@ async fn restart_notices_rebuilt_program_with_many_groups() {
     }
 
     program.configure(&configuration).await;
-    let is_replaced =
-        |view: &Value| view["groups"].is_number() && first_is("cluster-replaced")(view);
-    let view = program.wait_for_view("many", "replaced", is_replaced).await;
+    let view = program
+        .wait_for_view("many", "replaced", first_is("cluster-replaced"))
+        .await;
     assert_eq!(view["verdict"], "unknown");
-    assert_eq!(view["groups"], 0);
+    // The other cluster gets no token, so it does not even show that it has groups.
+    assert_eq!(view["groups"], Value::Null);
     let offered = &view["issues"][0]["next_steps"][0]["action"];
     assert_eq!(offered["action"], "accept_cluster", "{view:#}");
 

@@ -42,8 +42,7 @@ pub(crate) async fn resume(changes: &Changes) -> Result<Vec<Change>> {
                 .approvals
                 .as_ref()
                 .and_then(|approvals| approvals.seq);
-            // The step of a plan has a copy of the plan's approvals.
-            match requested.filter(|_| change.part_of.is_none()) {
+            match requested.filter(|_| change.has_own_approvals()) {
                 Some(_) => waiting.push(change),
                 None => changes.cancel_unsent(change).await,
             }
