@@ -1,5 +1,5 @@
-//! Maintenance: answers "may I stop this now?", and reserves the answer. `grant` decides, `watch` waits
-//! for the turn and for the members' return.
+//! Maintenance: answers "may I stop this now?", and reserves the answer. `verdicts` decides, `grant` reserves,
+//! and `watch` waits for the turn and for the members' return.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -25,12 +25,15 @@ use crate::{
 
 mod grant;
 mod hosts;
+mod locks;
 mod members;
 mod request;
 mod transfer;
+mod verdicts;
 mod watch;
 
-pub(super) use grant::{PREVIEW_TEST, finish_test, is_failed_transfer};
+pub(super) use grant::is_failed_transfer;
+pub(super) use verdicts::{PREVIEW_TEST, finish_test};
 
 /// Each failed move of leadership may cost an election, so a request is not repeated without end.
 pub(super) const MAX_FAILED_TRANSFERS: u32 = 4;

@@ -1,0 +1,67 @@
+//! Refuses a grant that the lock in a cluster would not protect from another Quorate.
+
+use std::sync::Arc;
+
+use quorate_domain::text;
+use quorate_model::{Check, Level, Maintenance, ReasonCode};
+
+use super::{Maintenances, verdicts::block};
+use crate::{ControlError, Operator, Result, monitor::ClusterMonitor};
+
+impl Maintenances {
+    /// `held`: the result for each cluster.
+    pub(super) fn require_locks(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+        held: Vec<Result<bool, Check>>,
+    ) -> Result<()> {
+        self.require_no_refusal(maintenance, operator, held.into_iter().map(Result::err))
+    }
+
+    /// A grant that is not written into the cluster does not hold back another Quorate. A second name for a cluster
+    /// has the lock of the first.
+    pub(super) fn require_writable(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+    ) -> Result<()> {
+        let monitors = self.monitors_of(maintenance);
+        let is_writable = |monitor: &ClusterMonitor| !monitor.registration().read_only;
+        let refusals = monitors.iter().map(|monitor| {
+            let id = monitor.client.cluster_id();
+            let is_same = |other: &&Arc<ClusterMonitor>| {
+                Arc::ptr_eq(other, monitor) || id.is_some() && other.client.cluster_id() == id
+            };
+            let can_lock = monitors
+                .iter()
+                .filter(is_same)
+                .any(|name| is_writable(name));
+            let text = text::read_only_grants_nothing();
+            (!can_lock).then(|| Check::new(Level::Refuse, ReasonCode::ReadOnly, text))
+        });
+        self.require_no_refusal(maintenance, operator, refusals)
+    }
+
+    fn require_no_refusal(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+        refusals: impl Iterator<Item = Option<Check>>,
+    ) -> Result<()> {
+        let refusals: Vec<Option<Check>> = refusals.collect();
+        if refusals.iter().all(Option::is_none) {
+            return Ok(());
+        }
+        let mut verdicts = self.verdicts(maintenance, operator, None);
+        for (verdict, refusal) in verdicts.iter_mut().zip(refusals) {
+            if let Some(refusal) = refusal {
+                verdict.checks.retain(|check| *check != refusal);
+                verdict.is_final |= refusal.code == ReasonCode::ReadOnly;
+                block(verdict, refusal.code, refusal.text);
+            }
+        }
+        let preview = Box::new(self.preview_of(maintenance, verdicts));
+        Err(ControlError::Blocked { preview })
+    }
+}

@@ -1,0 +1,212 @@
+//! Whether the members of a maintenance may stop now, for each of its clusters. Reserves nothing.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use futures::future::join_all;
+use quorate_domain::{
+    maintenance,
+    maintenance::{Queued, Stop},
+    text,
+};
+use quorate_driver_api::RestartTest;
+use quorate_model::{
+    Check, ClusterName, Level, Maintenance, MaintenanceTarget, MemberId, ReasonCode, StopPreview,
+    StopVerdict, Timestamp,
+};
+
+use super::{Maintenances, QueueStatus, clusters_of, grant::members_in, shown_target};
+use crate::{Operator, monitor::ClusterMonitor};
+
+const TEST_WITHIN: Duration = Duration::from_secs(20);
+/// Any viewer can ask for previews, and a test may download a snapshot.
+pub(in crate::plans) const PREVIEW_TEST: RestartTest = RestartTest::Preview {
+    max_age: Duration::from_secs(10),
+};
+
+/// The voters of each cluster to which its leader has just replicated.
+pub(super) type Proofs = BTreeMap<ClusterName, Vec<MemberId>>;
+
+impl Maintenances {
+    /// The answer after the tests of the drivers.
+    pub(super) async fn test_and_judge(
+        &self,
+        request: &Maintenance,
+        operator: &Operator,
+        test_of: impl Fn(&ClusterMonitor) -> RestartTest + Send + Sync,
+    ) -> StopPreview {
+        let monitors = self.monitors_of(request);
+        let tests = monitors
+            .iter()
+            .map(|monitor| finish_test(monitor, test_of(monitor)));
+        let have_ended = join_all(tests).await;
+        let mut verdicts = self.judge_in_turn(request, operator).clusters;
+        for (verdict, has_ended) in verdicts.iter_mut().zip(have_ended) {
+            if verdict.ready && !has_ended {
+                block(verdict, ReasonCode::StillTesting, text::still_testing());
+            }
+        }
+        self.preview_of(request, verdicts)
+    }
+
+    /// The answer by the last polls, with regard to older requests.
+    pub(in crate::plans) fn judge_in_turn(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+    ) -> StopPreview {
+        self.in_turn(
+            maintenance,
+            operator,
+            self.verdicts(maintenance, operator, None),
+        )
+    }
+
+    /// For lists, whose clusters are polled less often than a grant demands.
+    pub(super) fn judge_by_last_polls(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+    ) -> StopPreview {
+        let now = self.core.now();
+        let verdicts = self.verdicts_at(maintenance, operator, None, |monitor| {
+            monitor.current_poll_at(now).unwrap_or(now)
+        });
+        self.in_turn(maintenance, operator, verdicts)
+    }
+
+    fn in_turn(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+        mut verdicts: Vec<StopVerdict>,
+    ) -> StopPreview {
+        let has_turn = maintenance.is_granted()
+            || maintenance.plan.is_some()
+            || verdicts.iter().any(|verdict| !verdict.ready);
+        if !has_turn
+            && maintenance::must_yield(
+                &self.older(maintenance, operator),
+                &clusters_of(maintenance),
+            )
+        {
+            for verdict in &mut verdicts {
+                block(verdict, ReasonCode::EarlierRequest, text::earlier_request());
+            }
+        }
+        self.preview_of(maintenance, verdicts)
+    }
+
+    fn older(&self, maintenance: &Maintenance, operator: &Operator) -> Vec<Queued> {
+        let waiting: Vec<Maintenance> = {
+            let open = self.open.lock();
+            let older = open.range(..maintenance.id.clone()).map(|(_, entry)| entry);
+            let older = older
+                .filter(|entry| entry.queue_status == QueueStatus::Waiting && !entry.is_reserved)
+                .map(|entry| &entry.maintenance);
+            older
+                .filter(|other| !other.is_granted() && other.request.wait_ms.is_some())
+                .cloned()
+                .collect()
+        };
+        let open = self.all_open();
+        let now = self.core.now();
+        let queued = |other: &Maintenance| Queued {
+            clusters: clusters_of(other),
+            is_next: maintenance::is_overtaken(
+                other,
+                &self.verdicts(other, operator, None),
+                &open,
+                now,
+            ),
+        };
+        waiting.iter().map(queued).collect()
+    }
+
+    pub(super) fn verdicts(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+        proofs: Option<&Proofs>,
+    ) -> Vec<StopVerdict> {
+        self.verdicts_at(maintenance, operator, proofs, |_| self.core.now())
+    }
+
+    fn verdicts_at(
+        &self,
+        maintenance: &Maintenance,
+        operator: &Operator,
+        proofs: Option<&Proofs>,
+        time_of: impl Fn(&ClusterMonitor) -> Timestamp,
+    ) -> Vec<StopVerdict> {
+        let verdict = |monitor: &Arc<ClusterMonitor>| {
+            let view = monitor.with_work_of_groups(monitor.view(time_of(monitor)));
+            let stop = Stop {
+                members: &members_in(maintenance, monitor),
+                is_one_unit: !matches!(&maintenance.request.target, MaintenanceTarget::Members { members, .. } if members.len() > 1),
+                maintenance: Some(&maintenance.id),
+                plan: maintenance.plan.as_deref(),
+                may_transfer: self.may_transfer(monitor, maintenance, operator),
+                proven: proofs
+                    .and_then(|proofs| proofs.get(monitor.name()))
+                    .map(Vec::as_slice),
+                duration_ms: maintenance.request.duration_ms,
+            };
+            monitor.with_group_table(|group_table| maintenance::check(&view, group_table, &stop))
+        };
+        self.monitors_of(maintenance).iter().map(verdict).collect()
+    }
+
+    pub(super) fn preview_of(
+        &self,
+        maintenance: &Maintenance,
+        mut verdicts: Vec<StopVerdict>,
+    ) -> StopPreview {
+        // Until the grant, these are only the warnings about the host.
+        if let Some(verdict) = verdicts.first_mut() {
+            let mut warnings = maintenance.warnings.clone();
+            warnings.retain(|text| verdict.checks.iter().all(|check| check.text != *text));
+            verdict.checks.extend(
+                warnings
+                    .into_iter()
+                    .map(|text| Check::new(Level::Warn, ReasonCode::SharedHost, text)),
+            );
+            verdict
+                .checks
+                .sort_by_key(|check| std::cmp::Reverse(check.level));
+        }
+        let monitors = self.monitors_of(maintenance);
+        let ages = monitors
+            .iter()
+            .filter_map(|monitor| monitor.age(self.core.now()));
+        let mut preview =
+            maintenance::preview(&maintenance.request, verdicts, ages.max().unwrap_or(0));
+        let stops_machine = maintenance
+            .request
+            .target
+            .stops_machines(maintenance.request.expect);
+        preview.sentence = if preview.ready && stops_machine && !maintenance.warnings.is_empty() {
+            text::stop_is_partly_checked()
+        } else {
+            let blocked = preview.clusters.iter().filter(|verdict| !verdict.ready);
+            text::stop_sentence(&shown_target(maintenance), blocked.count())
+        };
+        preview.title.clone_from(&maintenance.title);
+        preview
+    }
+}
+
+/// Returns whether the test has ended, and the cluster's view has its result.
+pub(in crate::plans) async fn finish_test(monitor: &ClusterMonitor, test: RestartTest) -> bool {
+    match tokio::time::timeout(TEST_WITHIN, monitor.client.test_restart(test)).await {
+        Ok(has_news) => !has_news || monitor.poll(TEST_WITHIN).await,
+        Err(_late) => false,
+    }
+}
+
+pub(super) fn block(verdict: &mut StopVerdict, code: ReasonCode, text: String) {
+    verdict.ready = false;
+    verdict.text = text.clone();
+    verdict
+        .checks
+        .insert(0, Check::new(Level::Refuse, code, text));
+}
