@@ -1,6 +1,6 @@
 //! Sentences about the lock in a cluster.
 
-use quorate_model::{ClusterName, LockRecord, MemberId, NextStep, Statement};
+use quorate_model::{LockRecord, MemberId, NextStep, Registration, Statement};
 
 use super::{listed, quoted};
 
@@ -29,11 +29,17 @@ pub fn locked_by_other(lock: &LockRecord, label_of: impl Fn(&MemberId) -> String
     }
 }
 
-pub(crate) fn reserved_by_other(cluster: &ClusterName, who: &str) -> Statement {
-    let step = NextStep::command(
-        "Wait for the end of that maintenance. If that Quorate is gone, make sure that no stop is pending, and unblock the cluster as an administrator.",
-        format!("quorate ctl unblock {}", quoted(cluster.as_str())),
-    );
+pub(crate) fn reserved_by_other(cluster: &Registration, who: &str) -> Statement {
+    let step = if cluster.read_only {
+        NextStep::manual(
+            "Wait for the end of that maintenance. If that Quorate is gone, an administrator unblocks the cluster at a Quorate that may change it.",
+        )
+    } else {
+        NextStep::command(
+            "Wait for the end of that maintenance. If that Quorate is gone, make sure that no stop is pending, and unblock the cluster as an administrator.",
+            format!("quorate ctl unblock {}", quoted(cluster.name.as_str())),
+        )
+    };
     Statement::new(
         format!("{who} Stops and changes wait until that has ended."),
         vec![step],

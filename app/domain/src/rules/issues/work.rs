@@ -63,7 +63,7 @@ pub(super) fn work_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
                 .map_or(id.as_str(), |row| row.member.label())
                 .to_owned()
         });
-        let statement = text::reserved_by_other(&status.registration.name, &who);
+        let statement = text::reserved_by_other(status.registration, &who);
         let code = IssueCode::ReservedByOther;
         found.push(issue(status, code, None, Severity::Info, statement));
     }
