@@ -25,7 +25,7 @@ pub(crate) fn script(task: &MachineTask, target: &Target<'_>, set: &StatefulSet)
     if let MachineAction::Unseal { migrates } = task.action
         && !task.is_check
     {
-        return unseal(parts.pod, task, target, set, migrates);
+        return unseal(parts, task, target, set, migrates);
     }
     let Some((checks, actions)) = calls(&task.action) else {
         return task::unsupported();
@@ -291,9 +291,9 @@ fn own_address(task: &MachineTask, target: &Target<'_>) -> String {
     )
 }
 
-/// One call of kubectl, which gets the terminal.
+/// One call of kubectl, which gets the terminal. In another context, it would give the keys to another cluster.
 fn unseal(
-    mut pod: Builder,
+    Parts { client, mut pod }: Parts,
     task: &MachineTask,
     target: &Target<'_>,
     set: &StatefulSet,
@@ -319,10 +319,16 @@ fn unseal(
     };
     let layout = installation(target).and_then(|found| found.pod.as_ref());
     let container = layout.map(|layout| format!(" --container {}", quoted(&layout.container)));
-    Script::line(format!(
+    let exec = format!(
         "kubectl --namespace {} exec -it {}{} -- {command}",
         Reported::name(&set.namespace),
         Reported::name(&set.pod_of(&task.member.host).unwrap_or_default()),
         container.unwrap_or_default(),
-    ))
+    );
+    if target.is_inspected {
+        return Script::line(exec);
+    }
+    // The other checks could refuse a pod that only needs its keys.
+    let guard = client.with_only(&["read_uid", "require_known_set"]).build();
+    Script::line(format!("{{ {}\n}} && {exec}", guard.paste()))
 }

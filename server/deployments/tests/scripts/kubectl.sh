@@ -4,6 +4,7 @@
 case $* in
 *"config view"*) printf staging ;;
 *"get statefulset"*.spec.replicas*) printf %s "${STAGED_REPLICAS:-3}|${STAGED_FORMER:-}|Retain||data|bao|${STAGED_UID:-uid-1}" ;;
+*"get statefulset"*.metadata.uid*) printf %s "${STAGED_UID:-uid-1}" ;;
 *"get statefulset"*mountPath*) printf %s "$PWD/data" ;;
 *"get statefulset"*quorate-stopped-by*) printf %s "${STAGED_STOPPED_BY:-}" ;;
 *"get statefulset"* | *can-i* | *"delete pod --selector"*) ;;

@@ -93,6 +93,7 @@ fn in_pod(job: &str, pod: &str, action: Action) -> MachineTask {
 #[test]
 fn script_needs_the_saved_uid_or_a_typed_context() {
     let stop = in_pod("undo-1", "bao-0", Action::KeepOff);
+    let unseal = in_pod("", "bao-0", Action::Unseal { migrates: false });
     for (saved, variables, words) in [
         (Some("uid-1"), "", CHANGED),
         (Some("uid-2"), "", "is not the StatefulSet"),
@@ -103,6 +104,7 @@ fn script_needs_the_saved_uid_or_a_typed_context() {
         (None, "QUORATE_CONTEXT=staging", CHANGED),
     ] {
         Pods::new(saved).expect(&stop, variables, words);
+        Pods::new(saved).expect(&unseal, variables, words);
     }
 }
 
