@@ -3,6 +3,7 @@
 
 use quorate_model::{AccessRole, ClusterName, Grant};
 
+pub(crate) mod absent_owners;
 pub(crate) mod access;
 pub(crate) mod accounts;
 pub(crate) mod break_glass;

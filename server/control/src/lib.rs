@@ -39,6 +39,7 @@ pub use audit::{
     administration::{AuditAdministration, Doubt},
 };
 pub use auth::{
+    absent_owners::tokens_of_absent_owners,
     access::Access,
     accounts::Accounts,
     break_glass::{BREAK_GLASS, BREAK_GLASS_LIFE, BREAK_GLASS_SESSION_KEY, BreakGlassSession},

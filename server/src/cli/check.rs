@@ -13,13 +13,13 @@ use futures::future::join_all;
 use line::{CheckLine, CheckMark};
 use quorate_control::{
     ClusterDiagnosis, ControlError, DataVersion, NotificationReceiver, OfflineReadiness,
-    ReadinessSettings, Recipients, SnapshotSchedule, StorageSettings, diagnose, unreadable_work,
-    unusual_join_rules,
+    ReadinessSettings, Recipients, SnapshotSchedule, StorageSettings, diagnose,
+    tokens_of_absent_owners, unreadable_work, unusual_join_rules,
 };
 use quorate_ctl::{Exit, output};
 use quorate_domain::text::snapshots_unencrypted;
 use quorate_model::{
-    Capability, ClusterReadiness, IssueCode, ReadinessCode, ReadinessState, Verb,
+    Capability, ClusterReadiness, IssueCode, ReadinessCode, ReadinessState, Timestamp, Verb,
     capability::keeps_snapshots,
 };
 use serde::Deserialize;
@@ -193,6 +193,13 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
             lines.push(no_renewal_line(&issuer));
         }
     }
+    if let Some(mapping) = identity.proxied().and(identity.role_mapping()) {
+        // `saved_state_line` reports a store that cannot be read.
+        let found =
+            tokens_of_absent_owners(&configuration.data_dir, mapping, quorate_clock::now()).await;
+        let found = found.into_iter().flatten();
+        lines.extend(found.map(|(token, lapses_at)| absent_owner_line(&token, lapses_at)));
+    }
     for (destination, result) in copies::diagnose(&configuration.copies).await {
         let hint = "Until this is fixed, nothing is copied there.";
         let hint = result.is_err().then_some(hint);
@@ -310,6 +317,16 @@ fn no_renewal_line(issuer: &str) -> CheckLine {
     );
     CheckLine::new(CheckMark::Warning, "identity", text).with_hint(Some(
         "At the provider, allow refresh tokens and the scope `offline_access` for Quorate's client.",
+    ))
+}
+
+fn absent_owner_line(token: &str, lapses_at: Timestamp) -> CheckLine {
+    let text = format!(
+        "The API token {token} works only until {}, unless its owner opens Quorate in a browser.",
+        lapses_at.in_words()
+    );
+    CheckLine::new(CheckMark::Warning, "identity", text).with_hint(Some(
+        "For automation, create a token that depends on nobody: `quorate token create NAME`.",
     ))
 }
 
