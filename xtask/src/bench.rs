@@ -45,13 +45,14 @@ const FLEET: &str = "fleet";
 const POLLING: &str = "polling";
 const SNAPSHOT: &str = "snapshot";
 /// Measurements outside of the browser.
-const OTHERS: [(&str, &str); 6] = [
+const OTHERS: [(&str, &str); 7] = [
     ("build", "the first `cargo xtask demo` in a new checkout"),
     ("audit", "speed of the audit log"),
     ("audit-rate", "entries a second on SQLite and PostgreSQL"),
     ("lists", "processor time of lists with a year of snapshots"),
     ("agents", "what the agents cost their hosts"),
     ("restart", "time that Quorate adds to a rolling restart"),
+    ("change", "time of a transfer and of a grant, with the lock"),
 ];
 
 struct Options<'a> {
@@ -111,7 +112,7 @@ fn usage() -> String {
         .collect();
     format!(
         "usage: cargo xtask bench [NAME…] [--seconds N] [--runs N] [--clusters N,…] [--program PATH]\n{names}\
-         Without a name: all but the last ten. --seconds sets the length of each observation, \
+         Without a name: all but the last eleven. --seconds sets the length of each observation, \
          --runs the number of elections, --clusters the sizes of the fleets in polling, \
          --program measures a finished program."
     )
@@ -153,6 +154,10 @@ fn measure(workspace: &Workspace, options: &Options, results: &Results) -> anyho
         // It needs the fixtures of the tests of plans, and prints its own results.
         let ended = test::run(workspace, &["--soak", "plans::benchmark"])?;
         ensure!(ended == ExitCode::SUCCESS, "the rolling restart has failed");
+    }
+    if options.names.contains(&"change") {
+        let ended = test::run(workspace, &["--soak", "attacks::lock_cost"])?;
+        ensure!(ended == ExitCode::SUCCESS, "a change has failed");
     }
     let in_browser = IN_BROWSER.into_iter().map(|(name, _)| name);
     let (unoptimized, optimized): (Vec<&str>, Vec<&str>) = in_browser

@@ -70,6 +70,28 @@ async fn proxy_gets_no_request_for_this_machine() {
     console.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn proxy_gets_no_request_for_an_identity_provider_on_this_machine() {
+    let console = Running::start().await;
+    let proxy = RecordingRelay::start("http://127.0.0.1:0", &console.origin).await;
+    let provider = RecordingRelay::start("http://127.0.0.1:0", &console.origin).await;
+    let folder = tempfile::tempdir().unwrap();
+    let (secret, file) = (folder.path().join("secret"), folder.path().join("toml"));
+    std::fs::write(&secret, "the secret of the client").unwrap();
+    let text = format!(
+        "[server]\ndata_dir = {:?}\nexternal_url = \"http://127.0.0.1:7800\"\n\
+         [identity]\nmode = \"oidc\"\nissuer = {:?}\nclient_id = \"quorate\"\nclient_secret_file = {secret:?}\n\
+         [[identity.grants]]\ngroup = \"ops\"\nrole = \"viewer\"\nclusters = [\"*\"]\n",
+        folder.path(),
+        provider.address
+    );
+    std::fs::write(&file, text).unwrap();
+    let (_, output) = with_proxy(&proxy, &["check", "--config", file.to_str().unwrap()], &[]).await;
+    assert_eq!(proxy.count("HTTP/1.1"), 0, "{output}");
+    assert!(provider.count("GET /.well-known/") > 0, "{output}");
+    console.stop().await;
+}
+
 #[test]
 fn only_the_crate_net_builds_clients_and_trusts_certificates() {
     let builders = "Client::builder\\(|reqwest::(get|Client::new)\\(|ClientConfig::(builder|with_)|ServerCertVerified::assertion";

@@ -109,16 +109,22 @@ async fn soak_two_servers_race_on_openbao() {
     races(Kind::Openbao, 50).await;
 }
 
-/// The first is killed while it holds the lock.
-async fn other_goes_on(mut first: Program, second: &Program, action: Value) {
-    let view = healthy(&first).await;
-    let member = &followers(&view)[0];
-    submit(&first, action, &view).await.unwrap();
+/// Returns a follower, when the second sees the lock of the first.
+async fn begin_change(first: &Program, second: &Program, action: Value) -> String {
+    let view = healthy(first).await;
+    let member = followers(&view).remove(0);
+    submit(first, action, &view).await.unwrap();
     wait::until("the lock is taken", 10, async || {
-        let preview = request_stop(second, member, json!({ "dry_run": true })).await;
+        let preview = request_stop(second, &member, json!({ "dry_run": true })).await;
         format!("{preview:?}").contains("is changing this cluster")
     })
     .await;
+    member
+}
+
+/// The first is killed while it holds the lock.
+async fn other_goes_on(mut first: Program, second: &Program, action: Value) {
+    let member = &begin_change(&first, second, action).await;
     first.kill();
     let killed = Instant::now();
     assert!(request_stop(second, member, json!({})).await.is_err());
@@ -140,18 +146,57 @@ async fn lock_of_a_killed_change_ends_on_openbao() {
     other_goes_on(first, &second, act("remove", member)).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn lock_of_a_killed_change_ends_on_etcd() {
+/// Two servers, and a change that the first holds back for five seconds, because of a change from outside.
+async fn waiting_change_on_etcd() -> (Real, Program, Program, Value) {
     let real = Real::start(Kind::Etcd, 4).await;
     let (first, second) = tokio::join!(real.serve(""), real.serve(""));
     let Real::Etcd(cluster) = &real else { panic!() };
-    // After a change from outside, a change waits five seconds.
     cluster.accepts_changes().await;
     let leaver = &followers(&healthy(&first).await)[2];
     cluster.etcdctl(&["member", "remove", leaver]).await;
     let has_left = |view: &Value| view["quorum"]["voters"] == 3;
     let view = first.wait_for_view("real", "it has left", has_left).await;
-    other_goes_on(first, &second, act("transfer", &followers(&view)[1])).await;
+    (real, first, second, act("transfer", &followers(&view)[1]))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lock_of_a_killed_change_ends_on_etcd() {
+    let (_cluster, first, second, action) = waiting_change_on_etcd().await;
+    other_goes_on(first, &second, action).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restarted_server_does_not_wait_for_the_lock_of_its_own_change() {
+    let (_cluster, mut first, second, action) = waiting_change_on_etcd().await;
+    let member = begin_change(&first, &second, action).await;
+    first.restart().await;
+    healthy(&first).await;
+    let preview = request_stop(&first, &member, json!({ "dry_run": true })).await;
+    assert!(!format!("{preview:?}").contains("Another Quorate"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_transfer_goes_on_if_the_lock_cannot_be_written() {
+    let shape = etcd::Shape {
+        has_peer_proxies: false,
+        options: vec!["--max-txn-ops=0".to_owned()],
+        ..etcd::Shape::default()
+    };
+    let real = Real::Etcd(etcd::start(shape).await);
+    let program = real.serve("").await;
+    let view = healthy(&program).await;
+    let members = followers(&view);
+    let refusal = request_stop(&program, &members[0], json!({})).await;
+    let refusal = refusal.unwrap_err();
+    assert!(refusal.contains("cannot take the lock"), "{refusal}");
+    let removal = submit(&program, act("remove", &members[0]), &view).await;
+    assert!(!has_succeeded(&program, Some(removal.unwrap())).await);
+    assert_eq!(real.members_if_writable().await, Some(3));
+
+    let transfer = submit(&program, act("transfer", &members[0]), &view).await;
+    assert!(has_succeeded(&program, transfer).await);
+    let Real::Etcd(cluster) = &real else { panic!() };
+    assert_eq!(cluster.id(&cluster.settled_leader().await), members[0]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -212,6 +257,10 @@ async fn read_only_server_answers_and_grants_nothing() {
         !may_stop(&reader, &members[0]).await
     })
     .await;
+    let is_reserved = |view: &Value| issue(view, "reserved-by-other").is_some();
+    let view = reader.wait_for_view("real", "the issue", is_reserved).await;
+    let step = &issue(&view, "reserved-by-other").unwrap()["next_steps"][0];
+    assert!(step["command"].is_null(), "it would be refused: {step}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

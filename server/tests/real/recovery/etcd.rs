@@ -48,6 +48,22 @@ async fn recovered_etcd_grows_back_to_full_size() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn recovery_clears_the_grant_of_another_quorate() {
+    let mut admin = start(Etcd::shape()).await;
+    let (key, grant) = ("/quorate/lock", r#"{"host": "elsewhere"}"#);
+    admin.etcd().etcdctl(&["put", key, grant]).await;
+    assert_eq!(admin.etcd().etcdctl(&["get", key]).await["count"], 1);
+    admin.lose_majority().await;
+    admin.recover(json!({})).await;
+    wait::until("the lock is gone", 20, async || {
+        let cluster = &admin.site.hooks.machines.cluster;
+        let found = cluster.etcdctl(&["get", key]).await;
+        found["header"].is_object() && found["count"].is_null()
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn etcd_is_recovered_from_a_learner() {
     let shape = Shape {
         learner: true,
