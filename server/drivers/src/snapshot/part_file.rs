@@ -12,7 +12,7 @@ use quorate_limits::{SNAPSHOT_BYTES, SNAPSHOT_SILENCE};
 use serde_json::{Value, json};
 use tokio::{fs::File, io::AsyncWriteExt as _};
 
-use super::{Verified, verify};
+use super::{SnapshotError, Verified, verify};
 use crate::http::{RequestError, Stream};
 
 /// Why no snapshot was saved: a code, and a sentence without its full stop.
@@ -74,13 +74,16 @@ impl PartFile {
     /// Verifies the snapshot, then gives the file its final name.
     ///
     /// # Errors
-    /// `snapshot-not-whole`, `snapshot-not-verified`, `file-not-written`.
+    /// `snapshot-too-large`, `snapshot-not-whole`, `snapshot-not-verified`, `file-not-written`.
     pub async fn keep(mut self) -> Result<Verified, SnapshotFailure> {
         self.file.flush().await.map_err(disk)?;
         self.file.sync_all().await.map_err(disk)?;
         let path = self.path.clone();
         let verified = match tokio::task::spawn_blocking(move || verify(&path)).await {
             Ok(Ok(verified)) => verified,
+            Ok(Err(large @ SnapshotError::TooLarge(_))) => {
+                return Err(("snapshot-too-large", large.to_string()));
+            }
             Ok(Err(broken)) => return Err(("snapshot-not-whole", broken.to_string())),
             Err(_) => {
                 let text = "the verification was interrupted".to_owned();

@@ -64,5 +64,7 @@ async fn snapshot_with_a_huge_name_fails_and_takes_little_memory() {
     let grown = peak_kilobytes(&program) - before;
     assert!(grown < 100_000, "{grown} kB");
     let ended = read(&program, &format!("/changes/{change}")).await;
-    assert!(ended.to_string().contains("limit"), "{ended:#}");
+    let outcome = ended["outcome"].as_str().unwrap();
+    assert!(outcome.contains("too large"), "{outcome}");
+    assert!(!outcome.contains("seal"), "{outcome}");
 }

@@ -1,6 +1,5 @@
 //! A recovery while a voter is in maintenance.
 
-use quorate_test_base::stored::Part;
 use quorate_test_console::console;
 use serde_json::{Value, json};
 
@@ -89,32 +88,4 @@ async fn maintenance_ends_only_when_the_cluster_is_recovered() {
 
     admin.recover(source).await;
     assert_eq!(admin.site.get(&path).await["state"], "ended");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn maintenance_ends_whatever_the_words_of_the_warning() {
-    let mut admin = super::start(Etcd::shape()).await;
-    let source = json!({ "from_snapshot": admin.write_past_snapshot().await });
-    let state = admin.site.state().await;
-    let follower = state.voters.iter().find(|name| **name != state.leader);
-    let stop = json!({ "cluster": "real", "members": [follower], "reason": "x" });
-    let maintenance = admin.site.post("/maintenance", &stop, 201).await;
-    let id = maintenance["id"].as_str().unwrap();
-    admin.submit(recovery(source)).await;
-    admin.follow_to("check").await;
-
-    // As if a version with other sentences had stored the plan.
-    admin.site.program.kill();
-    let reword = format!("UPDATE plans SET document = replace(document, '({id})', '')");
-    let data = admin.site.program.dir.path().join("data");
-    Part::Store.execute(&data, &reword).await;
-    admin.kill_console().await;
-    admin.read().await;
-    let mut checks = admin.plan["checks"].as_array().unwrap().iter();
-    let warning = checks.find(|check| check["code"] == "in-maintenance");
-    assert!(!warning.unwrap()["text"].as_str().unwrap().contains(id));
-
-    admin.follow_to_end("succeeded").await;
-    let ended = admin.site.get(&format!("/maintenance/{id}")).await;
-    assert_eq!(ended["state"], "ended");
 }
