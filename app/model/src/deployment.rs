@@ -164,7 +164,7 @@ pub struct Installation {
     pub has_data: bool,
     /// etcd: the program that a restore needs, unless it is installed in the version of the service.
     pub missing_tool: Option<String>,
-    /// When the server has saved it.
+    /// When the server has saved it. Not set if a later inspection has failed, and it stays only for the UID of its StatefulSet.
     pub saved_at: Option<Timestamp>,
 }
 

@@ -26,7 +26,7 @@ pub struct DeploymentResponse {
 pub struct SaveInstallationsRequest {
     /// Each replaces the saved one of its host.
     pub installations: Vec<Installation>,
-    /// The hosts whose inspection has failed. Their saved installations are deleted.
+    /// The hosts on which an inspection has run and failed. Their saved installations are deleted, but the UID of a StatefulSet stays.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed_hosts: Option<Vec<String>>,
 }

@@ -269,9 +269,104 @@ async fn failed_inspection_replaces_the_saved_one() {
     assert!(!printed.contains("Saved"), "{printed}");
     assert_eq!(saved().await, ["10.0.0.1"]);
 
-    stage.write("down-10.0.0.1", "");
-    let printed = exits_with(1, stage.spawn("inspect sim --host 10.0.0.1")).await;
+    stage.write("systemctl", &SYSTEMCTL.replace("=loaded", "=masked"));
+    let printed = exits_with(3, stage.spawn("inspect sim --host 10.0.0.1")).await;
     assert!(saved().await.is_empty(), "{printed}");
+}
+
+async fn saved_installations(stage: &Stage) -> Value {
+    let request = stage.console.get("/api/v1/clusters/sim/deployment");
+    let response = request.bearer_auth(&stage.admin.token).send().await;
+    let deployment: Value = response.unwrap().json().await.unwrap();
+    deployment["installations"].clone()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn host_that_is_not_reached_keeps_its_saved_inspection() {
+    let console = Running::with(|settings| {
+        let unit = "etcd".to_owned();
+        settings.clusters[0].registration.hosts.deployment =
+            quorate_model::Deployment::Systemd { unit };
+    });
+    let stage = Stage::of(console.await, |_| {}).await;
+    let inspect = "inspect sim --host 10.0.0.1 10.0.0.2";
+    stage.expect(0, inspect, "Saved.").await;
+    stage.write("down-10.0.0.2", "");
+    stage.expect(1, inspect, "Saved only 10.0.0.1.").await;
+    let before = saved_installations(&stage).await;
+    assert_eq!(before[1]["host"], "10.0.0.2");
+
+    stage.write("denied-10.0.0.1", "");
+    stage.expect(1, inspect, "Nothing was saved").await;
+    assert_eq!(saved_installations(&stage).await, before);
+}
+
+/// Its StatefulSet has the UID in the file `uid`, and no server. Without that file, it cannot connect.
+const KUBECTL: &str = r#"#!/bin/sh
+[ -e ROOT/uid ] || exit 1
+case $* in
+*metadata.uid*) cat ROOT/uid ;;
+*--ignore-not-found*) echo '{"metadata": {"name": "bao"}}' ;;
+esac
+"#;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn failure_in_pods_counts_only_in_the_inspected_statefulset() {
+    let pods = || {
+        quorate_model::Deployment::StatefulSet(quorate_model::StatefulSet {
+            namespace: "prod".to_owned(),
+            name: "bao".to_owned(),
+        })
+    };
+    let console = Running::with(move |settings| {
+        settings.clusters[0].registration.hosts.deployment = pods();
+    });
+    let stage = Stage::of(console.await, move |body| {
+        body["kind"] = json!("openbao");
+        body["deployment"] = json!(pods());
+    })
+    .await;
+    let installation = quorate_model::Installation {
+        host: "bao-0".to_owned(),
+        hostname: "bao-0".to_owned(),
+        unit: "prod/bao".to_owned(),
+        user: "openbao".to_owned(),
+        program: "/bin/bao".to_owned(),
+        data_dir: "/data".to_owned(),
+        pod: Some(quorate_model::PodInstallation {
+            container: "bao".to_owned(),
+            volume: "data".to_owned(),
+            next_image: "bao:2".to_owned(),
+            uid: Some("u-1".to_owned()),
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
+    let request = stage.console.post("/api/v1/clusters/sim/installations");
+    let request = request.json(&json!({ "installations": [installation] }));
+    let response = request.bearer_auth(&stage.admin.token).send().await;
+    assert_eq!(response.unwrap().status(), 200);
+    let before = saved_installations(&stage).await;
+    stage.write("kubectl", KUBECTL);
+    let folder = stage.folder.path().display();
+    let kubectl = format!("QUORATE_KUBECTL='sh {folder}/kubectl'");
+    let inspect = || {
+        stage
+            .victim
+            .spawn_with(&kubectl, "inspect sim --host bao-0")
+    };
+
+    let printed = exits_with(1, inspect()).await;
+    assert_eq!(saved_installations(&stage).await, before, "{printed}");
+    stage.write("uid", "of-staging");
+    let printed = exits_with(3, inspect()).await;
+    assert_eq!(saved_installations(&stage).await, before, "{printed}");
+
+    stage.write("uid", "u-1");
+    let printed = exits_with(3, inspect()).await;
+    let after = saved_installations(&stage).await;
+    assert!(after[0]["saved_at"].is_null(), "{printed}");
+    assert_eq!(after[0]["pod"]["uid"], "u-1");
 }
 
 #[tokio::test(flavor = "multi_thread")]

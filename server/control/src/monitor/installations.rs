@@ -25,7 +25,8 @@ impl Monitor {
     }
 
     /// Replaces the saved installations of these hosts, and deletes those of the hosts whose inspection has
-    /// failed. Other people paste scripts with their values as root, so this needs an administrator.
+    /// failed. The UID of a StatefulSet stays. Other people paste scripts with their values as root, so this
+    /// needs an administrator.
     ///
     /// # Errors
     /// `NotFound`, `NotAllowed`, `Invalid`, `Store`.
@@ -81,12 +82,8 @@ impl Monitor {
         let save = async move {
             let _lease = lease;
             let _one_at_a_time = monitor.decision_lock.lock().await;
-            let mut earlier = monitor.registration().hosts.installations.clone();
-            earlier.retain(|own| !has_failed(own, &failed));
-            installations.extend(earlier);
-            let mut hosts = BTreeSet::new();
-            installations.retain(|own| hosts.insert(normalize_host(&own.host)));
-            installations.truncate(MAX_INSTALLATIONS);
+            let earlier = monitor.registration().hosts.installations.clone();
+            let installations = merge(installations, &earlier, &failed);
             table
                 .save_installations(monitor.name(), &installations)
                 .await?;
@@ -95,6 +92,38 @@ impl Monitor {
         };
         self.core.recorded(entry, save).await
     }
+}
+
+/// The `new` installations, and the `earlier` ones of other hosts that have not failed. Newest first.
+fn merge(
+    new: Vec<Installation>,
+    earlier: &[Installation],
+    failed_hosts: &[String],
+) -> Vec<Installation> {
+    let has_only_failures = new.is_empty();
+    let mut all = new;
+    let kept = earlier.iter().filter(|own| !has_failed(own, failed_hosts));
+    all.extend(kept.cloned());
+    let mut hosts = BTreeSet::new();
+    all.retain(|own| hosts.insert(normalize_host(&own.host)));
+    all.truncate(MAX_INSTALLATIONS);
+    // A recovery needs the UID of the StatefulSet, and nobody can save it again without a leader.
+    if has_only_failures
+        && let Some(newest) = earlier.first()
+        && let Some(uid) = newest.stateful_set_uid()
+    {
+        if all.is_empty() {
+            // Without a time, it does not count as an inspection.
+            all.push(Installation {
+                saved_at: None,
+                ..newest.clone()
+            });
+        }
+        for pod in all.iter_mut().filter_map(|own| own.pod.as_mut()) {
+            pod.uid = Some(uid.to_owned());
+        }
+    }
+    all
 }
 
 /// `failed_hosts` are normalized. A short name counts too, as it does for readiness.
@@ -136,4 +165,41 @@ pub(super) fn with_installations(
     let own = saved.iter().filter(|own| is_of(&registration, own));
     registration.hosts.installations = own.cloned().collect();
     registration
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_model::{PodInstallation, Timestamp};
+
+    use super::*;
+
+    fn pod(host: &str, uid: Option<&str>) -> Installation {
+        Installation {
+            host: host.to_owned(),
+            pod: Some(PodInstallation {
+                uid: uid.map(str::to_owned),
+                ..PodInstallation::default()
+            }),
+            saved_at: Some(Timestamp::from_unix_ms(1)),
+            ..Installation::default()
+        }
+    }
+
+    #[test]
+    fn uid_of_the_statefulset_outlasts_failed_pods() {
+        let earlier = [pod("bao-0", Some("u-1")), pod("bao-1", None)];
+        let one = ["bao-0".to_owned()];
+        assert_eq!(
+            merge(Vec::new(), &earlier, &one),
+            [pod("bao-1", Some("u-1"))]
+        );
+        let both = ["bao-0", "bao-1"].map(str::to_owned);
+        let only_uid = Installation {
+            saved_at: None,
+            ..pod("bao-0", Some("u-1"))
+        };
+        assert_eq!(merge(Vec::new(), &earlier, &both), [only_uid]);
+        let created_again = vec![pod("bao-1", Some("u-2"))];
+        assert_eq!(merge(created_again.clone(), &earlier, &one), created_again);
+    }
 }

@@ -141,17 +141,21 @@ impl Job {
 
 /// Prepares the installations of the cluster `name` for saving. Unless their pods prove to be those of the cluster,
 /// they get the UID that is saved already. Fails if they belong to a copy.
+///
+/// Returns false if the cluster runs in pods, and no log proves them.
 pub(super) async fn keep_proven_uid(
     client: &ApiClient,
     shell: &Shell,
     name: &str,
     cluster: &DeploymentResponse,
     installations: &mut [Installation],
-) -> Result<(), CtlError> {
-    let set = cluster.deployment.stateful_set();
-    let Some(set) = set.filter(|_| !installations.is_empty()) else {
-        return Ok(());
+) -> Result<bool, CtlError> {
+    let Some(set) = cluster.deployment.stateful_set() else {
+        return Ok(true);
     };
+    if installations.is_empty() {
+        return Ok(false);
+    }
     let task = reading_task(&members_of(client, name).await?);
     let pods = ContextPods {
         client,
@@ -162,7 +166,7 @@ pub(super) async fn keep_proven_uid(
         task: &task,
     };
     if pods.have_same_log().await? {
-        return Ok(());
+        return Ok(true);
     }
     let saved = saved_uid(cluster);
     if saved
@@ -177,7 +181,21 @@ pub(super) async fn keep_proven_uid(
     for installation in installations {
         replace_uid(installation, saved);
     }
-    Ok(())
+    Ok(false)
+}
+
+/// Whether the StatefulSet in the context of kubectl has the saved UID. It needs no pod that can be inspected.
+pub(super) async fn has_saved_uid(shell: &Shell, cluster: &DeploymentResponse) -> bool {
+    let Some((set, saved)) = cluster.deployment.stateful_set().zip(saved_uid(cluster)) else {
+        return false;
+    };
+    let script = format!(
+        "kubectl --namespace={} get statefulset/{} --output 'jsonpath={{.metadata.uid}}'",
+        quoted(&set.namespace),
+        quoted(&set.name)
+    );
+    let printed = shell.run("", &script).await;
+    printed.is_ok_and(|printed| printed.stdout.trim() == saved)
 }
 
 fn saved_uid(cluster: &DeploymentResponse) -> Option<&str> {

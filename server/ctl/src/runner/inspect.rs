@@ -13,7 +13,7 @@ use quorate_model::{Deployment, Installation, PeerAddress};
 use serde_json::json;
 
 use super::{
-    identity::keep_proven_uid,
+    identity::{has_saved_uid, keep_proven_uid},
     shell::{Shell, ShellError},
 };
 use crate::{error::CtlError, exit::Exit, output, show::ReadArgs};
@@ -34,6 +34,17 @@ impl From<InspectionRefusal> for InspectError {
 }
 
 impl InspectError {
+    /// Whether the inspection has reached a machine, and has failed there. Any other error says nothing about
+    /// the installation.
+    fn is_from_machine(&self, deployment: &Deployment) -> bool {
+        match self {
+            Self::Refused(_) => true,
+            // The scripts for pods run here, and fail if kubectl cannot connect.
+            Self::Shell(ShellError::Failed { .. }) => deployment.stateful_set().is_none(),
+            Self::Shell(_) => false,
+        }
+    }
+
     /// Prints the errors of a failed script, and returns the error that ends the command.
     pub fn report(self, host: &str) -> CtlError {
         match self {
@@ -74,7 +85,8 @@ pub struct InspectArgs {
 }
 
 impl InspectArgs {
-    /// A host that fails does not keep the others from being saved. Its earlier result no longer counts.
+    /// A host that fails does not keep the others from being saved. Its earlier result stays, unless the
+    /// inspection has reached the right machine.
     pub async fn execute(self, client: &ApiClient) -> Result<Exit, CtlError> {
         let name = self.cluster;
         let cluster = client
@@ -108,7 +120,9 @@ impl InspectArgs {
                 }
                 Err(error) => {
                     failures.push(json!({ "host": host, "text": error.to_string() }));
-                    failed_hosts.push(host.clone());
+                    if error.is_from_machine(&cluster.deployment) {
+                        failed_hosts.push(host.clone());
+                    }
                     exit = error.report(host).print();
                 }
             }
@@ -118,16 +132,16 @@ impl InspectArgs {
         }
         if !cluster.can_save {
             output::print_error("Not saved: that needs the role admin.");
-        } else {
+            return Ok(exit);
+        }
+        let is_proven =
             keep_proven_uid(client, &shell, &name, &cluster, &mut installations).await?;
-            let result = if failed_hosts.is_empty() {
-                "Saved. The scripts of new plans use these values.".to_owned()
-            } else {
-                format!(
-                    "The inspection has failed on {}. Quorate has no values of these hosts until you fix the cause and inspect again.",
-                    failed_hosts.join(", ")
-                )
-            };
+        if !failed_hosts.is_empty() && !is_proven && !has_saved_uid(&shell, &cluster).await {
+            failed_hosts.clear();
+        }
+        let has_failures = !failures.is_empty();
+        let result = describe_result(has_failures, &installations, &failed_hosts);
+        if !installations.is_empty() || !failed_hosts.is_empty() {
             let body = SaveInstallationsRequest {
                 installations,
                 failed_hosts: Some(failed_hosts).filter(|hosts| !hosts.is_empty()),
@@ -136,9 +150,28 @@ impl InspectArgs {
                 .post(&SaveInstallations { name }, &body)
                 .await
                 .map_err(CtlError::of_change)?;
-            output::print_error(result);
         }
+        output::print_error(result);
         Ok(exit)
+    }
+}
+
+fn describe_result(has_failures: bool, saved: &[Installation], failed_hosts: &[String]) -> String {
+    if !has_failures {
+        "Saved. The scripts of new plans use these values.".to_owned()
+    } else if !failed_hosts.is_empty() {
+        format!(
+            "The inspection has failed on {}. Earlier results of these hosts no longer count. Fix the cause, and inspect again.",
+            failed_hosts.join(", ")
+        )
+    } else if saved.is_empty() {
+        "Nothing was saved, and earlier results stay. Fix the cause, and inspect again.".to_owned()
+    } else {
+        let hosts: Vec<&str> = saved.iter().map(|own| own.host.as_str()).collect();
+        format!(
+            "Saved only {}. Earlier results of the other hosts stay. Fix the cause, and inspect again.",
+            hosts.join(", ")
+        )
     }
 }
 

@@ -216,8 +216,8 @@ impl<'a> ReadinessFacts<'a> {
             };
             match hosts.installations.iter().find(is_own) {
                 Some(own) if own.saved_at >= Some(valid_from) => found.push(own),
-                Some(_) => expired.push(member.label()),
-                None => uninspected.push(member.label()),
+                Some(own) if own.saved_at.is_some() => expired.push(member.label()),
+                _ => uninspected.push(member.label()),
             }
         }
         let why = match (uninspected.is_empty(), expired.is_empty()) {
