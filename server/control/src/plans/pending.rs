@@ -1,6 +1,6 @@
 //! A plan that waits for approval: before its first step, or later if its approvals no longer meet the rules.
-//! They are bound to the list of steps, so an election does not void them. Other members do, as do a new warning
-//! and the return or the failure of a member that leaves.
+//! They are bound to the list of steps, so an election does not void them. Other members do, as do a new warning,
+//! an upgrade that is now forbidden, and the return or the failure of a member that leaves.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -245,6 +245,12 @@ impl Pending for PendingPlan<'_> {
                 if view.leader.member.is_some() {
                     moved.extend(plan::moved_members(plan, &view));
                 }
+                moved.extend(plan::upgrade_refusals(
+                    &plan.goal,
+                    &view,
+                    &monitor.registration(),
+                ));
+                // Other refusals are left to the executor, which waits until they pass.
                 if let Ok(now) = plans.propose(&monitor, view, &plan.goal).await {
                     moved.extend(plan::new_warnings(&plan.checks, &now.checks));
                 }

@@ -3,7 +3,7 @@
 use quorate_control::{ControlError, Decision};
 use quorate_model::{
     ChangeState, Expect, Goal, MaintenanceEnd, MaintenanceRequest, MemberState, Plan, PlanRequest,
-    PlanState, Task,
+    PlanState, Task, Verb,
 };
 use quorate_simulated::SimulatedCluster;
 
@@ -110,6 +110,23 @@ async fn approval_of_a_plan_does_not_cover_a_voter_that_has_returned() {
     assert_moved(
         plans
             .approve(&approver("bob"), &plan.id, &because("it is dead"))
+            .await,
+    );
+    assert!(fixture.cluster.sent().is_empty());
+}
+
+#[tokio::test]
+async fn approval_does_not_cover_an_upgrade_that_is_now_forbidden() {
+    let mut restarts = rule(1);
+    restarts.actions = vec![Verb::Transfer];
+    let fixture = plans::with_account(approvals::fixture(restarts).await).await;
+    let plan = submit(&fixture, &Goal::restart(Some("1.1".to_owned()))).await;
+    assert_eq!(plan.state, PlanState::AwaitingApproval);
+    fixture.cluster.set_version("n3", "1.2");
+    let plans = &fixture.control.plans;
+    assert_moved(
+        plans
+            .approve(&approver("bob"), &plan.id, &because("tested"))
             .await,
     );
     assert!(fixture.cluster.sent().is_empty());

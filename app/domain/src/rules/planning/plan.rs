@@ -44,6 +44,7 @@ pub use executor::{Next, Work, next, within_time};
 pub use machines::full_entry;
 pub use progress::{advance, end, resume, skip, stop_outcome, summary};
 pub use review::{moved_members, new_warnings, with_review};
+pub use rolling::upgrade_refusals;
 pub use task_digest::task_digest;
 use task_digest::with_digest;
 

@@ -2,8 +2,8 @@
 //! first, because the others cannot stop without them. The leader comes last.
 
 use quorate_model::{
-    Action, Expect, HostState, MachineAction, MachineTask, MemberId, MemberState, MemberView,
-    ReasonCode, Release, Task, UpgradePath,
+    Action, ClusterView, Expect, Goal, HostState, MachineAction, MachineTask, MemberId,
+    MemberState, MemberView, ReasonCode, Registration, Release, Task, UpgradePath,
 };
 
 use super::{
@@ -17,6 +17,30 @@ use crate::{
     },
     text,
 };
+
+/// Why the backend forbids the upgrade of `goal` now; empty for any other goal. No step checks that again. The
+/// planner may hide it behind a refusal that passes, such as an election.
+#[must_use]
+pub fn upgrade_refusals(
+    goal: &Goal,
+    view: &ClusterView,
+    registration: &Registration,
+) -> Vec<String> {
+    let Goal::Restart {
+        version: Some(version),
+        ..
+    } = goal
+    else {
+        return Vec::new();
+    };
+    let refusals = Draft::new(view, registration).check_upgrade(version).err();
+    refusals
+        .into_iter()
+        .flatten()
+        .filter(|check| check.code == ReasonCode::UnsupportedUpgrade)
+        .map(|check| check.text)
+        .collect()
+}
 
 impl Draft<'_> {
     pub(super) fn restart(&mut self, version: Option<&str>, expect: Expect) -> Planned {

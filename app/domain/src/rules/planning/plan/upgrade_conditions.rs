@@ -139,7 +139,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        rules::planning::plan::{Subject, plan},
+        rules::planning::plan::{Subject, plan, upgrade_refusals},
         test_cluster::TestCluster,
     };
 
@@ -200,6 +200,21 @@ mod tests {
             ..plain()
         };
         assert_eq!(levels(mixed, "3.7", &with_flag), [Level::Refuse]);
+    }
+
+    #[test]
+    fn lost_quorum_does_not_hide_a_forbidden_upgrade() {
+        for (version, expected) in [("3.6.10", 1), ("3.6.11", 0)] {
+            let mut cluster = TestCluster::voters(3)
+                .says("n1", |says| says.version = Some(version.to_owned()))
+                .silent("n2")
+                .silent("n3");
+            cluster.kind = Kind::Etcd;
+            let registration = cluster.registration();
+            let goal = Goal::restart(Some("3.7".to_owned()));
+            let refusals = upgrade_refusals(&goal, &cluster.view(), &registration);
+            assert_eq!(refusals.len(), expected, "{version}: {refusals:?}");
+        }
     }
 
     #[test]
