@@ -303,6 +303,8 @@ pub struct DriverHooks {
     pub after_apply: Hook<SnapshotTarget, Applied>,
     /// Also decides whether the address accepts connections.
     pub after_probe: Hook<str, NodeProbe>,
+    /// The result is whether the next poll has news.
+    pub after_restart_test: Hook<RestartTest, bool>,
 }
 
 impl Default for DriverHooks {
@@ -311,6 +313,7 @@ impl Default for DriverHooks {
             after_poll: Box::new(|_, _| {}),
             after_apply: Box::new(|_, _| {}),
             after_probe: Box::new(|_, _| {}),
+            after_restart_test: Box::new(|_, _| {}),
         }
     }
 }
@@ -405,8 +408,10 @@ impl Driver for Simulated {
         self.node_at(api_address)
     }
 
-    async fn test_restart(&self, _test: RestartTest) -> bool {
-        false
+    async fn test_restart(&self, test: RestartTest) -> bool {
+        let mut has_news = false;
+        (self.hooks.after_restart_test)(&test, &mut has_news);
+        has_news
     }
 
     fn admit(&self, _nodes: &quorate_driver_api::RecoveryNodes) {}

@@ -39,6 +39,7 @@ fn as_openbao(plain_file: PathBuf) -> DriverHooks {
                 ..NodeProbe::default()
             };
         }),
+        ..DriverHooks::default()
     }
 }
 

@@ -10,7 +10,7 @@ use quorate_domain::{approval::Stage, plan};
 use quorate_model::{Approvals, ClusterView, Plan, PlanState, PlanStepState, audit::AuditAction};
 use serde_json::Value;
 
-use super::{PlanRun, Plans, draft};
+use super::{PlanRun, Plans, draft, preview::read_upgrade_conditions};
 use crate::{
     Decision, Operator, Result,
     approvals::{
@@ -236,6 +236,11 @@ impl Pending for PendingPlan<'_> {
         let group = plan.current().and_then(|(_, step)| step.group.as_deref());
         if let Some(monitor) = plans.monitor.monitor_of(&plan.cluster, group) {
             monitor.poll(POLL_WAIT).await;
+            // After the poll, which finds the members to read. Not while it waits for another plan: this repeats
+            // until that one ends, and the test may download a snapshot.
+            if plans.blocking_plan(plan).is_none() {
+                read_upgrade_conditions(&monitor, &plan.goal).await;
+            }
             let view = monitor.view(plans.core.now());
             if view.leader.member.is_some() && has_other_members(plan, &view) {
                 moved.push("The members have changed since the plan was requested.".to_owned());

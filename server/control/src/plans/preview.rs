@@ -155,6 +155,20 @@ impl Plans {
     }
 }
 
+/// Call it before a plan is made again. The conditions of an upgrade need readings that polls do not take, and
+/// that a restart of Quorate loses.
+pub(super) async fn read_upgrade_conditions(monitor: &ClusterMonitor, goal: &Goal) {
+    if matches!(
+        goal,
+        Goal::Restart {
+            version: Some(_),
+            ..
+        }
+    ) {
+        finish_test(monitor, PREVIEW_TEST).await;
+    }
+}
+
 pub(super) fn validate_goal(goal: &Goal) -> Result<()> {
     let name = match goal {
         Goal::Replace { member: name, .. } | Goal::Evacuate { zone: name, .. } => Some(name),

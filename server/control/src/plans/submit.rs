@@ -14,10 +14,8 @@ use serde_json::json;
 use super::{
     PlanRun, Plans,
     commands::wrong_state,
-    draft,
-    maintenance::{PREVIEW_TEST, finish_test},
-    permissions,
-    preview::validate_goal,
+    draft, permissions,
+    preview::{read_upgrade_conditions, validate_goal},
 };
 use crate::{
     ControlError, Operator, Result,
@@ -124,16 +122,7 @@ impl Plans {
         if is_recovery {
             self.require_recover(&operator, &cluster).await?;
         }
-        if matches!(
-            request.goal,
-            Goal::Restart {
-                version: Some(_),
-                ..
-            }
-        ) {
-            // The conditions of an upgrade need its readings, also if nobody has asked for a preview.
-            finish_test(&monitor, PREVIEW_TEST).await;
-        }
+        read_upgrade_conditions(&monitor, &request.goal).await;
         let mut deciding = Some(monitor.decision_lock.lock().await);
         if let Some(first) = self.repeated(&operator, key.as_ref()).await? {
             return Ok(first);

@@ -1,11 +1,16 @@
 //! What a person has confirmed, and what the cluster shows: previews, approvals and manual steps.
 
+use std::sync::{
+    Arc,
+    atomic::{AtomicBool, Ordering},
+};
+
 use quorate_control::{ControlError, Decision};
 use quorate_model::{
-    ChangeState, Expect, Goal, MaintenanceEnd, MaintenanceRequest, MemberState, Plan, PlanRequest,
-    PlanState, Task, Verb,
+    ChangeState, Expect, Goal, Kind, MaintenanceEnd, MaintenanceRequest, MemberState, Plan,
+    PlanRequest, PlanState, Task, Verb,
 };
-use quorate_simulated::SimulatedCluster;
+use quorate_simulated::{DriverHooks, SimulatedCluster};
 
 use crate::{
     approvals::{self, approver, because, rule},
@@ -130,6 +135,46 @@ async fn approval_does_not_cover_an_upgrade_that_is_now_forbidden() {
             .await,
     );
     assert!(fixture.cluster.sent().is_empty());
+}
+
+#[tokio::test]
+async fn approval_of_an_upgrade_reads_forgotten_flags_again() {
+    let cluster = SimulatedCluster::healthy(3, 0);
+    for (member, _) in cluster.members() {
+        cluster.set_version(&member, "3.6.11");
+    }
+    let has_read = Arc::new(AtomicBool::new(false));
+    let (in_poll, in_test) = (Arc::clone(&has_read), Arc::clone(&has_read));
+    let driver = cluster.driver_with(DriverHooks {
+        after_poll: Box::new(move |_, observation| {
+            observation.kind = Kind::Etcd;
+            let nodes = observation.nodes.iter_mut();
+            for says in nodes.filter_map(|node| node.says.as_mut()) {
+                says.setup.experimental_flags = in_poll.load(Ordering::SeqCst).then(Vec::new);
+            }
+        }),
+        after_restart_test: Box::new(move |_, has_news| {
+            in_test.store(true, Ordering::SeqCst);
+            *has_news = true;
+        }),
+        ..DriverHooks::default()
+    });
+    let mut restarts = rule(1);
+    restarts.actions = vec![Verb::Transfer];
+    let fixture = Fixture::with(cluster, |settings| {
+        settings.clusters[0].driver = driver;
+        settings.approvals.rules = vec![restarts];
+    });
+    let fixture = plans::with_account(fixture.await).await;
+    let plan = submit(&fixture, &Goal::restart(Some("3.7".to_owned()))).await;
+    assert_eq!(plan.state, PlanState::AwaitingApproval);
+    // As after a restart of Quorate.
+    has_read.store(false, Ordering::SeqCst);
+    let plans = &fixture.control.plans;
+    let approved = plans
+        .approve(&approver("bob"), &plan.id, &because("tested"))
+        .await;
+    assert!(approved.unwrap().state.is_active());
 }
 
 #[tokio::test]
