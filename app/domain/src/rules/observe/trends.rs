@@ -100,21 +100,23 @@ impl Trends {
 }
 
 impl Memory {
-    /// Must see the instances of the last poll. A timeout is no restart: it may be the
-    /// fault of Quorate's own network.
+    /// Must see the instances of the last poll. A timeout is no restart, and neither is a failed connection
+    /// while no node responds: both may be the fault of Quorate's own network.
     pub(crate) fn count_restarts(&mut self, observation: &Observation, work: &OpenWork) {
         let plan = work.plan.as_ref().filter(|plan| plan.has_started);
+        // A sealed node responds too.
+        let has_network = observation.nodes.iter().any(NodeReport::has_responded);
         for node in &observation.nodes {
             let id = &node.id;
-            if node.is_down() {
+            if has_network && node.is_down() {
                 self.down.insert(id.clone());
             }
             let Some(report) = active_report(node) else {
                 continue;
             };
             let instances = self.instances.get(id).zip(report.instance.as_ref());
-            let has_restarted =
-                self.down.remove(id) || instances.is_some_and(|(last, now)| last != now);
+            let was_down = self.down.remove(id);
+            let has_restarted = instances.map_or(was_down, |(last, now)| last != now);
             let is_planned = work.maintenance.iter().any(|stop| stop.member == *id)
                 || plan.is_some_and(|plan| plan.is_recovery || plan.affected.contains(id));
             if has_restarted && !is_planned {
@@ -165,10 +167,43 @@ fn data_revision(report: &NodeReport) -> Option<(&MemberId, u64, u64)> {
 
 #[cfg(test)]
 mod tests {
-    use quorate_model::IssueCode;
+    use quorate_model::{Answer, IssueCode, ResponseStatus};
 
     use super::*;
     use crate::test_cluster::TestCluster;
+
+    fn refused(cluster: TestCluster, id: &str) -> TestCluster {
+        cluster.silent(id).response(id, |response| {
+            response.status = Some(ResponseStatus::Refused)
+        })
+    }
+
+    /// How many members count as restarted once all are back from the `outage`.
+    fn restarted_after(up: TestCluster, outage: impl Fn(TestCluster) -> TestCluster) -> usize {
+        let down = outage(up.clone().poll()).later(1_000).poll();
+        let mut back = up.later(2_000);
+        back.memory = down.memory;
+        back.poll().memory.trends.restarts.len()
+    }
+
+    #[test]
+    fn loss_of_the_own_network_is_no_restart() {
+        let three = || TestCluster::voters(3);
+        let all = |cluster: TestCluster| ["n1", "n2", "n3"].into_iter().fold(cluster, refused);
+        assert_eq!(restarted_after(three(), all), 0);
+        assert_eq!(
+            restarted_after(three(), |cluster| refused(cluster, "n2")),
+            1
+        );
+        let sealed = |cluster: TestCluster| cluster.answer("n1", Answer::Sealed);
+        assert_eq!(restarted_after(TestCluster::voters(1), sealed), 1);
+    }
+
+    #[test]
+    fn member_that_returns_with_the_same_instance_has_not_restarted() {
+        let up = TestCluster::voters(3).says("n2", |says| says.instance = Some("a".to_owned()));
+        assert_eq!(restarted_after(up, |cluster| refused(cluster, "n2")), 0);
+    }
 
     #[test]
     fn v2_data_is_remembered_until_a_member_with_a_leader_lacks_it() {
