@@ -63,8 +63,8 @@ struct MultiGroupState {
     /// Addresses that report more than Quorate reads, with the limit they exceed.
     refused: BTreeMap<String, &'static Limit>,
     about: Option<Identity>,
-    /// The last identity at each address that published a recovery command.
-    recoverable: BTreeMap<Url, Identity>,
+    /// The last identity at each address.
+    identities: BTreeMap<Url, Identity>,
 }
 
 /// What is known about the host at an address.
@@ -256,7 +256,7 @@ impl MultiGroup {
 
     /// A report for each host. Its replicas are reported by group.
     fn hosts(&self, agent: &Agent, now: Timestamp) -> Vec<NodeReport> {
-        let mut own_reports = self.own_reports();
+        let identities = self.state().identities.clone();
         let table = self.write();
         let report = |host: &Host| {
             let url = origin(&host.address).ok()?;
@@ -269,24 +269,12 @@ impl MultiGroup {
                 answer: host.answer.clone(),
                 response: response.response_details(),
                 at: host.heard_at.unwrap_or(now),
-                says: own_reports.remove(&*host.id).filter(|_| host.answers()),
+                says: host
+                    .answers()
+                    .then(|| own_report(&identities, &host.id, &url)),
             })
         };
         table.hosts().filter_map(report).collect()
-    }
-
-    /// What hosts report about themselves that depends on no group, by their names.
-    fn own_reports(&self) -> BTreeMap<String, SelfReport> {
-        let report = |identity: &Identity| {
-            let report = SelfReport {
-                recovery_command: identity.recovery_command.clone(),
-                raft_address: identity.raft_address.clone(),
-                version: identity.program.clone(),
-                ..SelfReport::default()
-            };
-            (identity.member.clone(), report)
-        };
-        self.state().recoverable.values().map(report).collect()
     }
 
     /// Starts a poll. Returns whether it reads everything.
@@ -365,6 +353,32 @@ impl MultiGroup {
             capabilities: about.map(Identity::capabilities).unwrap_or_default(),
         }
     }
+}
+
+/// What the host `name`, which responds at `url`, reports about itself that depends on no group.
+fn own_report(identities: &BTreeMap<Url, Identity>, name: &str, url: &Url) -> SelfReport {
+    let is_own = |identity: &&Identity| identity.member == name;
+    // Another address may still have the instance of an earlier process.
+    let instance = identities
+        .get(url)
+        .filter(is_own)
+        .and_then(|identity| identity.instance.clone());
+    let recoverable = identities
+        .values()
+        .filter(is_own)
+        .rfind(|identity| !identity.recovery_command.is_empty());
+    let mut report = SelfReport {
+        instance,
+        ..SelfReport::default()
+    };
+    if let Some(identity) = recoverable {
+        report
+            .recovery_command
+            .clone_from(&identity.recovery_command);
+        report.raft_address.clone_from(&identity.raft_address);
+        report.version.clone_from(&identity.program);
+    }
+    report
 }
 
 /// The response from one address.
@@ -536,10 +550,7 @@ impl MultiGroup {
             }
         }
         let mut state = self.state();
-        state.recoverable.remove(url);
-        if !identity.recovery_command.is_empty() {
-            state.recoverable.insert(url.clone(), identity.clone());
-        }
+        state.identities.insert(url.clone(), identity.clone());
         state.about = Some(identity);
         true
     }

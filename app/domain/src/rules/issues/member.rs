@@ -7,7 +7,7 @@ use quorate_model::{
 
 use super::{
     access::{cause, issue_about},
-    advice, issue, votes_and_answers,
+    advice, issue, issue_key, votes_and_answers,
 };
 use crate::{
     rules::observe::{
@@ -208,6 +208,7 @@ pub(super) fn unlisted_node_issues(status: &ClusterStatus<'_>, found: &mut Vec<I
         ));
     }
     for report in &status.observation.nodes {
+        found.extend(flapping_node_issue(status, report));
         if cause(status, report).is_some() {
             continue;
         }
@@ -240,6 +241,20 @@ pub(super) fn unlisted_node_issues(status: &ClusterStatus<'_>, found: &mut Vec<I
         node_issue.member = Some(report.id.clone());
         found.push(node_issue);
     }
+}
+
+/// For the hosts of a program with many groups, which are in no membership.
+fn flapping_node_issue(status: &ClusterStatus<'_>, report: &NodeReport) -> Option<Issue> {
+    let restarts = status.memory.trends.flaps(&report.id, status.now)?;
+    let (code, name) = (IssueCode::MemberFlapping, report.id.as_str());
+    let known_since = status.memory.issue_since.get(&issue_key(&code, Some(name)));
+    Some(Issue::new(
+        code,
+        Some(report.id.clone()),
+        known_since.copied().unwrap_or(status.observation.taken_at),
+        Severity::Warning,
+        text::member_flapping(name, restarts),
+    ))
 }
 
 /// How many entries wait for a leader whose state machine hangs. Lag does not show that, because it is

@@ -495,6 +495,12 @@ impl Judgement<'_> {
                 let text = text::groups_lose_quorum(&names, &impact.without_quorum);
                 self.refuse(ReasonCode::QuorumWouldBeLost, text);
             }
+            let is_any_up = stopping
+                .iter()
+                .any(|host| host.state == HostState::Answering);
+            if running > 0 && is_any_up && self.checks.is_empty() {
+                self.check_flapping_hosts(group_table, &reserved);
+            }
         }
         self.moves_leadership = !impact.led.is_empty() && stop.may_transfer && !view.read_only;
         if !impact.led.is_empty() && !self.moves_leadership {
@@ -516,6 +522,34 @@ impl Judgement<'_> {
             quorum: impact.weakest,
             members: hosts.iter().map(member).collect(),
             leader: None,
+        }
+    }
+
+    /// No group may need a host that keeps restarting for its majority.
+    fn check_flapping_hosts(&mut self, group_table: &GroupTable, reserved: &[MemberId]) {
+        let view = self.view;
+        let flapping: Vec<(&MemberId, &str)> = view
+            .issues
+            .iter()
+            .filter(|issue| issue.code == IssueCode::MemberFlapping)
+            .filter_map(|issue| Some((issue.member.as_ref()?, issue.text.as_str())))
+            .filter(|(id, _)| !self.stops(id) && !reserved.contains(id))
+            .collect();
+        if flapping.is_empty() {
+            return;
+        }
+        let mut away = reserved.to_vec();
+        away.extend(flapping.iter().map(|&(id, _)| id.clone()));
+        let impact = group_table.without(self.stop.members, &away);
+        let dependent: BTreeSet<String> = impact.without_quorum.into_iter().collect();
+        let needed = flapping.into_iter().find(|(id, _)| {
+            let groups = group_table.groups_of(id);
+            groups.iter().any(|group| dependent.contains(group))
+        });
+        if let Some((id, issue)) = needed {
+            self.blocking.push(id.clone());
+            let text = text::stop_needs_weak_voter(issue, id.as_str());
+            self.refuse(ReasonCode::OpenIssue, text);
         }
     }
 }

@@ -36,6 +36,22 @@ async fn finds_groups_when_seed_is_dead() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn each_host_reports_its_instance() {
+    let hosts = FakeHosts::start(20).await;
+    let driver = connect_program(hosts.origin(1));
+    observe_until(&driver, "all groups are sound", |fleet| {
+        fleet.count(Class::Ok) == 20
+    })
+    .await;
+    let observation = driver.observe(TIMEOUT).await;
+    let nodes = observation.nodes.iter();
+    let instances: Vec<&str> = nodes
+        .filter_map(|node| node.says.as_ref()?.instance.as_deref())
+        .collect();
+    assert_eq!(instances, ["1"; 3]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn polls_only_changes_of_10000_groups() {
     const GROUPS: u32 = 10_000;
     let hosts = FakeHosts::start(10_000).await;

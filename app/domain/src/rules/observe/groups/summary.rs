@@ -41,8 +41,10 @@ pub fn with_groups(view: &mut ClusterView, table: &GroupTable, now: Timestamp) {
     }
     let has_snapshots = !view.keeps_snapshots();
     view.issues.retain(|issue| {
-        issue.code == IssueCode::FormerVoterRunning
-            || is_about_access(issue.code)
+        matches!(
+            issue.code,
+            IssueCode::FormerVoterRunning | IssueCode::MemberFlapping
+        ) || is_about_access(issue.code)
             || has_snapshots && issue.code.is_about_snapshots()
     });
     if view.verdict == Verdict::Ok && view.issues.iter().any(|issue| issue.code.affects_verdict()) {

@@ -380,3 +380,36 @@ fn former_voter_has_data_until_it_rejoins() {
         assert!(groups.former_voter_notes(&["b:1"], |_| true).is_empty());
     }
 }
+
+#[test]
+fn host_that_keeps_restarting_holds_back_the_stop_of_another() {
+    use crate::{
+        maintenance::{Stop, check},
+        test_cluster::{FIRST_POLL, TestCluster},
+        view::render,
+    };
+
+    let mut table = GroupTable::new(1_000);
+    let parts = [Part::Leader, Part::Follower, Part::Follower];
+    for (host, part) in ["n1", "n2", "n3"].into_iter().zip(parts) {
+        table.hear(host, host, FIRST_POLL, all(2, |_| line(part, Some("n1"))));
+    }
+    table.settle(PollCoverage::Full, FIRST_POLL);
+    let judge = |cluster: TestCluster, host: &str| {
+        let mut view = render(&cluster.without_membership(), FIRST_POLL);
+        with_groups(&mut view, &table, FIRST_POLL);
+        let members = [MemberId::from(host)];
+        let stop = Stop {
+            members: &members,
+            ..Stop::default()
+        };
+        check(&view, Some(&table), &stop)
+    };
+    assert!(judge(TestCluster::voters(3), "n2").ready);
+    let flapping = || TestCluster::voters(3).flapping("n3");
+    assert_eq!(
+        judge(flapping(), "n2").text,
+        "n3 keeps restarting: 3 times in ten minutes. During the stop, every write would need n3."
+    );
+    assert!(judge(flapping(), "n3").ready);
+}
