@@ -228,9 +228,17 @@ fn add_lost(snapshots: &[Snapshot], now: Timestamp, status: &mut SnapshotStatus)
 
 /// When the newest snapshot was taken that has reached all storages of the schedule. So a frequent schedule
 /// cannot hide that the storage of another one gets nothing.
+///
+/// For the default limit, a snapshot of the schedule itself needs only the storages that it was meant for. It has a
+/// copy for each of them, in any state; the others were added or renamed later.
 fn newest_good(snapshots: &[Snapshot], schedule: &SnapshotSchedule) -> Option<Timestamp> {
     let is_good = |snapshot: &&Snapshot| {
-        let has_reached = |storage: &String| snapshot.has_copy(storage, CopyState::Stored);
+        let may_lack_new =
+            schedule.alert_after_ms.is_none() && snapshot.schedule.as_ref() == Some(&schedule.name);
+        let has_reached = |storage: &String| {
+            let copy = snapshot.copy(storage);
+            copy.map_or(may_lack_new, |copy| copy.state == CopyState::Stored)
+        };
         // Without a digest, the cluster keeps the snapshot itself.
         snapshot.sha256.is_none() || (snapshot.exists() && schedule.storage.iter().all(has_reached))
     };
@@ -252,4 +260,54 @@ fn failed_copy<'a>(snapshots: &'a [Snapshot], storage: &str) -> Option<(&'a Snap
     let error = newest.error.as_ref();
     let error = error.filter(|_| newest.state == CopyState::Pending)?;
     Some((snapshot, format!("it is not stored in {storage}: {error}")))
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use quorate_model::ClusterSelector;
+
+    use super::*;
+    use crate::{Schedule, SnapshotCopy};
+
+    fn taken(at_ms: i64, schedule: &str, copies: &[(&str, CopyState)]) -> Snapshot {
+        let copies = copies.iter().map(|&(storage, state)| SnapshotCopy {
+            state,
+            ..SnapshotCopy::pending(storage.to_owned())
+        });
+        Snapshot {
+            at: Timestamp::from_unix_ms(at_ms),
+            schedule: Some(schedule.to_owned()),
+            bytes: Some(1),
+            sha256: Some("digest".to_owned()),
+            here: true,
+            copies: copies.collect(),
+            ..Snapshot::default()
+        }
+    }
+
+    #[test]
+    fn new_storage_counts_from_the_first_snapshot_that_is_meant_for_it() {
+        let schedule = SnapshotSchedule {
+            name: "nightly".to_owned(),
+            selector: ClusterSelector::new(&["blue"], &[]),
+            timing: Schedule::new("0 0 * * *", "UTC", 0).unwrap(),
+            storage: vec!["old".to_owned(), "new".to_owned()],
+            keep: None,
+            encrypt_to: Vec::new(),
+            allow_unencrypted: true,
+            alert_after_ms: None,
+            restore_test_within_ms: None,
+        };
+        let old = ("old", CopyState::Stored);
+        let snapshots = [
+            taken(3, "hourly", &[old]),
+            taken(2, "nightly", &[old, ("new", CopyState::Pending)]),
+            taken(1, "nightly", &[old]),
+        ];
+        assert_eq!(
+            newest_good(&snapshots, &schedule),
+            Some(Timestamp::from_unix_ms(1))
+        );
+    }
 }
