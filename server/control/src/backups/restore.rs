@@ -230,6 +230,7 @@ async fn settle(
     });
     core.log.append(entry).await?;
     crate::unreadable::set_aside(&control.database, &core.data_dir).await?;
+    control.snapshots.forget_unrestored_files().await?;
     control.plans.load().await?;
     control.policies.load().await?;
     pause_work(control, has_policies).await

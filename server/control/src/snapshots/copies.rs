@@ -127,7 +127,7 @@ impl Snapshots {
     }
 
     /// Without an error, a copy seems to be in progress for good, and is no issue. Returns whether there was one.
-    async fn fail_unattempted_copies(&self, snapshot: &Snapshot) -> Result<bool> {
+    pub(super) async fn fail_unattempted_copies(&self, snapshot: &Snapshot) -> Result<bool> {
         let mut failed = Vec::new();
         for copy in &snapshot.copies {
             if copy.state == CopyState::Pending && copy.error.is_none() {

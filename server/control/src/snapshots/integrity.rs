@@ -182,6 +182,24 @@ impl Snapshots {
         Ok(())
     }
 
+    /// For a restore of Quorate, whose backup has the rows without their files. A snapshot in a storage is not
+    /// lost by that. Any other keeps its path, so that the next check reports it.
+    pub(crate) async fn forget_unrestored_files(&self) -> Result<()> {
+        for mut snapshot in self.snapshot_table.with_files().await? {
+            let is_absent = !snapshot.here && snapshot.lost_file().is_none();
+            let is_stored = snapshot
+                .copies
+                .iter()
+                .any(|copy| copy.state == CopyState::Stored);
+            if is_absent && is_stored {
+                self.fail_unattempted_copies(&snapshot).await?;
+                snapshot.file = None;
+                self.snapshot_table.update_file(&snapshot).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// With PostgreSQL, the instance that was active before has the file, and the storage is what counts.
     fn may_be_on_other_instance(&self, snapshot: &Snapshot) -> bool {
         let has_arrived = |copy: &SnapshotCopy| {

@@ -504,3 +504,65 @@ async fn plain_text_reaches_only_the_storages_of_the_schedule_that_allows_it() {
     assert_eq!(view.snapshots.refused_storages, ["scheduled", "requested"]);
     assert_eq!(view.issue(IssueCode::SnapshotFails), None);
 }
+
+/// Only SQLite has backups.
+mod sqlite {
+    use quorate_control::{BackupTarget, Restore, RestoreOptions};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn restore_of_quorate_loses_only_snapshots_without_a_stored_copy() {
+        let folder = tempfile::tempdir().unwrap();
+        let fixture = scheduled(folder.path()).await;
+        let mut request = fixture.decided(&fixture.ada, &Action::Snapshot).await;
+        request.storage = Some(Vec::new());
+        let only_local = fixture.submit(&Action::Snapshot, &request).await.unwrap();
+        fixture.ended(&only_local).await;
+        fixture.until_idle().await;
+        fixture.done(&Action::Snapshot).await;
+        assert_eq!(copies(&fixture).await, [CopyState::Stored]);
+        let backup = folder.path().join("backup.tar.gz");
+        let save = |mut content: std::fs::File| -> std::io::Result<()> {
+            std::io::copy(&mut content, &mut std::fs::File::create(&backup)?).map(drop)
+        };
+        let target = BackupTarget::File(&backup, &save);
+        let created = fixture.control.backups.create(&fixture.ada, target, None);
+        created.await.unwrap();
+        let mut files = Vec::new();
+        for snapshot in fixture.snapshots().await {
+            let found = fixture
+                .control
+                .snapshots
+                .file(&fixture.ada, &snapshot.id, None);
+            files.push(found.await.unwrap().0);
+        }
+        let (_lost_machine, cluster) = fixture.stop().await;
+        for file in files {
+            std::fs::remove_file(file).unwrap();
+        }
+
+        let directory = tempfile::tempdir().unwrap();
+        let options = RestoreOptions {
+            keys: None,
+            accepts_log_faults: false,
+            has_policies: false,
+            named_time: None,
+        };
+        let restore = Restore::begin(directory.path()).await.unwrap();
+        let source = std::fs::File::open(&backup).unwrap();
+        Box::pin(restore.finish(source, options)).await.unwrap();
+        let mut fixture = Fixture::again_with(directory, cluster, |settings| {
+            settings.storage = vec![storage("backups", folder.path())];
+            settings.schedules = vec![schedule("nightly", "backups")];
+        })
+        .await;
+        // All other access is suspended.
+        fixture.ada = fixture.control.access.command_line_operator();
+        let view = fixture.wait_for_view(|view| view.snapshots.lost > 0).await;
+        assert_eq!(view.snapshots.lost, 1);
+        let snapshots = fixture.snapshots().await;
+        let exist: Vec<bool> = snapshots.iter().map(Snapshot::exists).collect();
+        assert_eq!(exist, [true, false]);
+    }
+}
