@@ -530,11 +530,11 @@ impl ClusterMonitor {
             self.groups.evict_all();
             let id = self.client.cluster_id();
             let memory = &mut self.state.write().memory;
-            memory.lineage = match retired.zip(memory.polled_at) {
+            match retired.zip(memory.polled_at) {
                 // A poll may already have put the new ID into the present one.
-                Some((retired, now)) => lineage.recovered(id, &retired, now),
-                None => std::mem::take(&mut memory.lineage).accepted(has_new_id),
-            };
+                Some((retired, now)) => memory.lineage = lineage.recovered(id, &retired, now),
+                None => memory.accept_cluster(has_new_id),
+            }
             memory.lineage.accepted_at = memory.polled_at;
         }
         applied
@@ -542,13 +542,19 @@ impl ClusterMonitor {
 
     /// Queues the newest lineage for the store, because most polls do not.
     pub(crate) fn save_lineage(&self) {
-        let (lineage, polled_at) = {
+        let (lineage, trends, polled_at) = {
             let memory = &self.state.read().memory;
-            (memory.lineage.clone(), memory.polled_at)
+            (
+                memory.lineage.clone(),
+                memory.trends.clone(),
+                memory.polled_at,
+            )
         };
         let summary = self.summary.lock().clone();
         if let Some((mut summary, polled_at)) = summary.zip(polled_at) {
             summary.lineage = lineage;
+            // The lineage of an accepted cluster must not be saved with the trends of the former one.
+            summary.trends = trends;
             let addresses = self.known_addresses.to_save(polled_at);
             self.state_queue
                 .enqueue(self.membership(), summary, addresses);

@@ -100,6 +100,19 @@ impl Trends {
 }
 
 impl Memory {
+    /// An administrator has accepted the cluster as it is. If it `has_new_id`, it is another one, and the trends
+    /// of the former end, with the readings that would continue them. With the same ID, as after
+    /// `--force-new-cluster`, it still has its v2 store.
+    pub fn accept_cluster(&mut self, has_new_id: bool) {
+        self.lineage = std::mem::take(&mut self.lineage).accepted(has_new_id);
+        if has_new_id {
+            self.trends = Trends::default();
+            self.down.clear();
+            self.instances.clear();
+            self.scheduled_removals.clear();
+        }
+    }
+
     /// Must see the instances of the last poll. A timeout is no restart, and neither is a failed connection
     /// while no node responds: both may be the fault of Quorate's own network.
     pub(crate) fn count_restarts(&mut self, observation: &Observation, work: &OpenWork) {
@@ -203,6 +216,22 @@ mod tests {
     fn member_that_returns_with_the_same_instance_has_not_restarted() {
         let up = TestCluster::voters(3).says("n2", |says| says.instance = Some("a".to_owned()));
         assert_eq!(restarted_after(up, |cluster| refused(cluster, "n2")), 0);
+    }
+
+    #[test]
+    fn only_another_accepted_cluster_ends_the_trends() {
+        for has_new_id in [false, true] {
+            let mut cluster = TestCluster::voters(3)
+                .flapping("n3")
+                .says("n2", |says| says.setup.v2_store = Some(V2Store::HasData))
+                .poll()
+                .says("n2", |says| says.setup.v2_store = None);
+            cluster.memory.accept_cluster(has_new_id);
+            let view = cluster.view();
+            for code in [IssueCode::V2Store, IssueCode::MemberFlapping] {
+                assert_eq!(view.issue(code).is_none(), has_new_id, "{code:?}");
+            }
+        }
     }
 
     #[test]
