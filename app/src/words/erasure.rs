@@ -43,7 +43,7 @@ pub fn person(issuer: &str, subject: &str, name: &str) -> String {
 #[must_use]
 pub fn entries(count: u64) -> String {
     match count {
-        0 => "Nothing: no entry contains the name".to_owned(),
+        0 => "Only the keys: no entry of the current log contains the name".to_owned(),
         1 => "Name, IP address and browser in 1 entry".to_owned(),
         more => format!(
             "Name, IP address and browser in {} entries",

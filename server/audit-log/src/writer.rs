@@ -177,10 +177,11 @@ impl Writer {
             }
             Order::Erase {
                 target,
+                destroyed_in_copies,
                 draft,
                 reply,
             } => {
-                let _gone = reply.send(self.erase(&target, *draft).await);
+                let _gone = reply.send(self.erase(&target, destroyed_in_copies, *draft).await);
             }
             Order::Remove { upto, draft, reply } => {
                 let _gone = reply.send(self.declare_removed(upto, *draft).await);

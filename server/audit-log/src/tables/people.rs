@@ -3,9 +3,11 @@
 
 use quorate_audit_verify::personal::{People, PersonKey, PersonalError};
 use quorate_database::{
-    Connection, Executor, QueryBuilder, TextList, query, query_as, query_scalar,
+    Connection, Executor, FromRow, Query, QueryBuilder, SqlRow, TextList, query, query_as,
+    query_scalar,
 };
 use quorate_model::Actor;
+use sqlx::SqlSafeStr;
 
 use super::removals;
 
@@ -112,45 +114,59 @@ fn gathered(rows: &[Vec<u8>]) -> sqlx::Result<People> {
     Ok(people)
 }
 
-/// The person to erase.
+/// The person to erase. Either `subject` or `name` is set.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum ErasureTarget {
-    /// By stable ID, for all issuers except `none`: many people share its IDs.
-    Subject(String),
-    Name(String),
+pub(crate) struct ErasureTarget {
+    /// A stable ID, for all issuers except `none`: many people share its IDs.
+    pub(crate) subject: Option<String>,
+    pub(crate) name: Option<String>,
+    /// The subject's names in the log and in all its copies. Each of them may know only some.
+    pub(crate) known_names: Vec<String>,
 }
 
-/// IDs of a person's keys: those of the subject, under any name; and those of people known only by
-/// a name, if that is one of the subject's names or the subject itself.
-pub(crate) async fn ids(
+/// A key of the person to erase.
+pub(crate) struct FoundKey {
+    pub(crate) id: String,
+    pub(crate) owner: PersonId,
+}
+
+impl FromRow for FoundKey {
+    fn from_row(row: &SqlRow) -> sqlx::Result<Self> {
+        Ok(Self {
+            id: row.get("id")?,
+            owner: PersonId {
+                issuer: row.get("issuer")?,
+                subject: row.get("subject")?,
+                name: row.get("name")?,
+            },
+        })
+    }
+}
+
+const FIND: &str = "SELECT id, issuer, subject, name FROM people
+     WHERE name = ?1 OR (subject = ?2 AND issuer <> 'none') OR (issuer = 'none'
+         AND (name = ?2 OR name IN (SELECT value FROM json_each(?3))
+             OR name IN (SELECT name FROM people WHERE subject = ?2 AND issuer <> 'none')))
+     ORDER BY number";
+
+fn bind_target(statement: impl SqlSafeStr, target: &ErasureTarget) -> Query<FoundKey> {
+    query_as(statement)
+        .bind(&target.name)
+        .bind(&target.subject)
+        .bind(TextList(target.known_names.as_slice()))
+}
+
+/// A person's keys, in order of creation. For a subject: its keys under any name; and those of people known
+/// only by a name, if that is one of the subject's names or the subject itself.
+pub(crate) async fn find(
     read: impl Executor<'_>,
     target: &ErasureTarget,
-) -> sqlx::Result<Vec<String>> {
-    let (statement, word) = match target {
-        ErasureTarget::Subject(subject) => (
-            "SELECT id FROM people WHERE (subject = ?1 AND issuer <> 'none') OR (issuer = 'none'
-                 AND (name = ?1 OR name IN (SELECT name FROM people WHERE subject = ?1 AND issuer <> 'none')))
-             ORDER BY id",
-            subject,
-        ),
-        ErasureTarget::Name(name) => ("SELECT id FROM people WHERE name = ?1 ORDER BY id", name),
-    };
-    query_scalar(statement).bind(word).fetch_all(read).await
+) -> sqlx::Result<Vec<FoundKey>> {
+    bind_target(FIND, target).fetch_all(read).await
 }
 
-/// Whose keys these are, in order of creation.
-pub(crate) async fn named(read: impl Executor<'_>, ids: &[String]) -> sqlx::Result<Vec<PersonId>> {
-    let named = query_as(
-        "SELECT issuer, subject, name FROM people
-         WHERE id IN (SELECT value FROM json_each(?)) ORDER BY number",
-    );
-    let rows: Vec<(String, String, String)> = named.bind(TextList(ids)).fetch_all(read).await?;
-    let person = |(issuer, subject, name)| PersonId {
-        issuer,
-        subject,
-        name,
-    };
-    Ok(rows.into_iter().map(person).collect())
+pub(crate) fn ids(keys: &[FoundKey]) -> Vec<String> {
+    keys.iter().map(|key| key.id.clone()).collect()
 }
 
 /// How many entries contain something encrypted with one of these keys. Reads the whole log.

@@ -41,6 +41,7 @@ pub(crate) enum Order {
     /// Destroys a person's keys and records it in the same transaction.
     Erase {
         target: ErasureTarget,
+        destroyed_in_copies: Vec<String>,
         draft: Box<Draft>,
         reply: Reply<ErasureResult>,
     },
@@ -92,7 +93,7 @@ pub struct Erasure {
 /// Result of an erasure.
 pub(crate) enum ErasureResult {
     Done(Erasure),
-    /// There is no key for this person.
+    /// There is no key for this person, and none was destroyed in a copy.
     Nobody,
     /// A hold covers an entry that names them: nothing was destroyed.
     OnHold,

@@ -38,10 +38,13 @@ impl Writer {
     pub(super) async fn erase(
         &mut self,
         target: &ErasureTarget,
+        destroyed_in_copies: Vec<String>,
         draft: Draft,
     ) -> sqlx::Result<ErasureResult> {
         let mut connection = self.connected().await?;
-        let mut erased = self.erase_on(&mut connection, target, draft).await;
+        let mut erased = self
+            .erase_on(&mut connection, target, destroyed_in_copies, draft)
+            .await;
         // The WAL still contains the keys until it is moved and truncated.
         if let Ok(ErasureResult::Done(erasure)) = &mut erased {
             erasure.settled = self.truncate_wal(&mut connection).await;
@@ -80,13 +83,17 @@ impl Writer {
         &mut self,
         connection: &mut Connection,
         target: &ErasureTarget,
+        mut destroyed: Vec<String>,
         mut draft: Draft,
     ) -> sqlx::Result<ErasureResult> {
         let began = Instant::now();
         let mut transaction = connection.begin().await?;
         let mut tree = self.tree(&mut transaction).await?;
-        let ids = people::ids(&mut *transaction, target).await?;
-        if ids.is_empty() {
+        let ids = people::ids(&people::find(&mut *transaction, target).await?);
+        destroyed.extend_from_slice(&ids);
+        destroyed.sort_unstable();
+        destroyed.dedup();
+        if destroyed.is_empty() {
             self.tree = Some(tree);
             return Ok(ErasureResult::Nobody);
         }
@@ -97,13 +104,13 @@ impl Writer {
         }
         people::forget(&mut transaction, &ids).await?;
         self.identity_keys.forget();
-        draft.sent = json!({ "keys": &ids });
+        draft.sent = json!({ "keys": &destroyed });
         let drafts = [&draft.escaped()];
         self.write(&mut transaction, Some(&mut tree), &drafts)
             .await?;
         self.commit(transaction, tree, began).await?;
         Ok(ErasureResult::Done(Erasure {
-            keys: ids.len(),
+            keys: destroyed.len(),
             settled: false,
             is_in_postgres: self.database.is_some(),
             remaining_copies: Vec::new(),

@@ -162,9 +162,9 @@ impl AuditAdministration {
     /// entry that names the person blocks the erasure.
     ///
     /// # Errors
-    /// `NotFound` if there is no key for this person, `Invalid` unless exactly one of ID and name
-    /// and a reason are set, or if a hold blocks it; `NotAllowed` without the administrator role,
-    /// `StepUpNeeded`, `AuditUnavailable`.
+    /// `NotFound` if neither the log nor a copy has a key for this person, `Invalid` unless exactly one
+    /// of ID and name and a reason are set, or if a hold blocks it; `NotAllowed` without the
+    /// administrator role, `StepUpNeeded`, `AuditUnavailable`.
     pub async fn erase(
         &self,
         operator: &Operator,
@@ -208,7 +208,8 @@ impl AuditAdministration {
         self.access
             .require_admin(operator, AuditAction::AuditPersonErased)
             .await?;
-        Ok(erasure::preview(&self.core.log, subject, name).await?)
+        let pending = Box::pin(own_copies::search(&self.core, subject, name)).await?;
+        Ok(erasure::preview(&self.core.log, pending).await?)
     }
 
     async fn erase_with(
@@ -234,7 +235,8 @@ impl AuditAdministration {
         let log = &self.core.log;
         let subject = subject.as_deref();
         let name = name.as_deref();
-        erasure::check(log, subject, name, reason).await?;
+        let mut pending = Box::pin(own_copies::search(&self.core, subject, name)).await?;
+        erasure::check(log, &pending, reason).await?;
         let proved = self
             .step_up
             .require(operator, protected_action, proof)
@@ -248,11 +250,8 @@ impl AuditAdministration {
         draft.reason = Some(reason.clone());
         add_evidence(&mut draft, proved.as_ref());
         // The copies come first: if this is interrupted, the person is still in the log, and can be erased again.
-        let remaining_copies = Box::pin(own_copies::erase(&self.core, subject, name)).await?;
-        Ok(Erasure {
-            remaining_copies,
-            ..erasure::erase(log, subject, name, draft).await?
-        })
+        Box::pin(own_copies::erase(&self.core, &mut pending)).await?;
+        Ok(erasure::erase(log, pending, draft).await?)
     }
 
     /// The current holds.

@@ -7,7 +7,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_audit_log::{AUDIT_FILE, erasure::erase_in_copy, signing_keys};
+use quorate_audit_log::{
+    AUDIT_FILE,
+    erasure::{PendingErasure, erase_in_copy},
+    signing_keys,
+};
 
 use super::{
     WorkFolder,
@@ -21,25 +25,43 @@ pub(crate) const MOVED_FOLDER: &str = "moved-to-postgresql";
 /// With a time after it, the folder that keeps the files that a restore has replaced.
 pub(crate) const BEFORE_RESTORE: &str = "before-restore-";
 
-/// Destroys a person's keys in all copies. Returns those that it could not change; the log says why.
-pub(crate) async fn erase(
+/// Searches the log and all copies for a person. Changes nothing.
+pub(crate) async fn search(
     core: &Core,
     subject: Option<&str>,
     name: Option<&str>,
-) -> Result<Vec<PathBuf>> {
-    let mut remaining = Vec::new();
+) -> Result<PendingErasure> {
+    let mut pending = PendingErasure::search_log(&core.log, subject, name).await?;
     for copy in list(&core.data_dir).map_err(ControlError::file(&core.data_dir))? {
-        let erased = if copy.ends_with(UPGRADE_BACKUP) {
-            Box::pin(erase_in_backup(core, &copy, subject, name)).await
-        } else {
-            erase_in_file(core, &copy, subject, name).await.map(|_| ())
-        };
-        if let Err(error) = erased {
-            tracing::warn!(?error, "cannot erase a person in {}", copy.display());
-            remaining.push(copy);
+        let searched = Box::pin(search_copy(core, &copy, &mut pending)).await;
+        if let Err(error) = searched {
+            report_remaining(&mut pending, copy, &error);
         }
     }
-    Ok(remaining)
+    Ok(pending)
+}
+
+/// Destroys a person's keys in all copies that [`search`] could read.
+pub(crate) async fn erase(core: &Core, pending: &mut PendingErasure) -> Result<()> {
+    let mut copies = list(&core.data_dir).map_err(ControlError::file(&core.data_dir))?;
+    copies.retain(|copy| !pending.remaining_copies.contains(copy));
+    for copy in copies {
+        let erased = if copy.ends_with(UPGRADE_BACKUP) {
+            Box::pin(erase_in_backup(core, &copy, pending)).await
+        } else {
+            erase_in_log(core, &copy, pending).await
+        };
+        match erased {
+            Ok(ids) => pending.destroyed_in_copies.extend(ids),
+            Err(error) => report_remaining(pending, copy, &error),
+        }
+    }
+    Ok(())
+}
+
+fn report_remaining(pending: &mut PendingErasure, copy: PathBuf, error: &ControlError) {
+    tracing::warn!(?error, "cannot erase a person in {}", copy.display());
+    pending.remaining_copies.push(copy);
 }
 
 fn list(directory: &Path) -> io::Result<Vec<PathBuf>> {
@@ -60,35 +82,46 @@ fn list(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(copies)
 }
 
-/// Returns whether the file had keys of the person.
-async fn erase_in_file(
-    core: &Core,
-    file: &Path,
-    subject: Option<&str>,
-    name: Option<&str>,
-) -> Result<bool> {
+async fn search_copy(core: &Core, copy: &Path, pending: &mut PendingErasure) -> Result<()> {
+    if copy.ends_with(UPGRADE_BACKUP) {
+        let (work, _) = unpack_backup(core, copy).await?;
+        pending.search_copy(&work.path().join(AUDIT_FILE)).await?;
+    } else {
+        pending.search_copy(copy).await?;
+    }
+    Ok(())
+}
+
+/// Returns the IDs of the destroyed keys.
+async fn erase_in_log(core: &Core, file: &Path, pending: &PendingErasure) -> Result<Vec<String>> {
     // SQLite writes the whole file again, through its write-ahead log.
     let size = file.metadata().map_err(ControlError::file(file))?.len();
     require_room(&core.data_dir, size)?;
-    Ok(Box::pin(erase_in_copy(&core.log, file, subject, name)).await?)
+    Ok(Box::pin(erase_in_copy(pending, file)).await?)
 }
 
-/// Packs the backup again with its time, its version and its schema, so that the earlier version still restores it.
-async fn erase_in_backup(
-    core: &Core,
-    backup: &Path,
-    subject: Option<&str>,
-    name: Option<&str>,
-) -> Result<()> {
+async fn unpack_backup(core: &Core, backup: &Path) -> Result<(WorkFolder, BackupManifest)> {
     let work = WorkFolder::acquire(&core.data_dir).await?;
     let keys = signing_keys::trusted(&core.log).await?;
     let source = File::open(backup).map_err(ControlError::file(backup))?;
     let folder = work.path().to_owned();
     let unpacked =
         blocking(move || archive::unpack(source, &folder, Some(keys.as_slice()))).await?;
-    let old = unpacked.ok_or_else(|| archive::damaged("this installation has not signed it"))?;
-    if !erase_in_file(core, &work.path().join(AUDIT_FILE), subject, name).await? {
-        return Ok(());
+    let manifest =
+        unpacked.ok_or_else(|| archive::damaged("this installation has not signed it"))?;
+    Ok((work, manifest))
+}
+
+/// Packs the backup again with its time, its version and its schema, so that the earlier version still restores it.
+async fn erase_in_backup(
+    core: &Core,
+    backup: &Path,
+    pending: &PendingErasure,
+) -> Result<Vec<String>> {
+    let (work, old) = unpack_backup(core, backup).await?;
+    let ids = erase_in_log(core, &work.path().join(AUDIT_FILE), pending).await?;
+    if ids.is_empty() {
+        return Ok(ids);
     }
     let directory = core.data_dir.clone();
     let backup = backup.to_owned();
@@ -102,7 +135,8 @@ async fn erase_in_backup(
         let note = signing_keys::sign_in_directory(folder, &manifest.text())?;
         let file = folder.join("archive");
         archive::pack(folder, &manifest, &note, &file).map_err(ControlError::file(&file))?;
-        install_archive(&file, &directory, &backup)
+        install_archive(&file, &directory, &backup)?;
+        Ok(ids)
     })
     .await
 }

@@ -309,3 +309,62 @@ async fn erasure_needs_preview_and_proof_and_respects_holds() {
     let all = serde_json::to_string(&entries).unwrap();
     assert!(!all.contains("carlotta"), "{all}");
 }
+
+mod sqlite {
+    use std::{fs, path::Path};
+
+    use super::*;
+
+    const LOG_FILE: &str = "quorate-audit.db";
+
+    /// Leaves the keys of Adelheid only in a copy of the log in `folder`.
+    async fn erase_except_in(fixture: &Fixture, folder: &Path) {
+        let control = &fixture.control;
+        let operator = adelheid();
+        let created = control.accounts.create(&operator, "carlotta", Vec::new());
+        created.await.unwrap();
+        let directory = fixture.directory.path();
+        let hidden = directory.join("hidden");
+        fs::create_dir(&hidden).unwrap();
+        let copy = format!("VACUUM INTO '{}'", hidden.join(LOG_FILE).display());
+        Part::AuditLog.execute(directory, &copy).await;
+        assert_eq!(erased(control, "account-4711").await.unwrap(), 1);
+        fs::rename(hidden, folder).unwrap();
+        assert!(Part::AuditLog.contains(folder, NAME).await);
+    }
+
+    #[tokio::test]
+    async fn person_who_is_only_in_a_copy_is_found_and_erased() {
+        let fixture = Fixture::small().await;
+        let control = &fixture.control;
+        let folder = fixture.directory.path().join("before-restore-1");
+        erase_except_in(&fixture, &folder).await;
+
+        let administration = &control.audit_administration;
+        let found = administration.preview_erasure(&fixture.ada, None, Some(NAME));
+        let found = found.await.unwrap();
+        assert_eq!((found.people.len(), found.entries), (1, 0));
+        assert_eq!(erased(control, "account-4711").await.unwrap(), 1);
+        assert!(!Part::AuditLog.contains(&folder, NAME).await);
+        let again = erased(control, "account-4711").await;
+        assert!(matches!(again, Err(ControlError::NotFound { .. })));
+        let mut entries = fixture.entries().await;
+        entries.retain(|entry| entry.action == "audit_person_erased");
+        assert_eq!(entries.len(), 2);
+    }
+
+    #[tokio::test]
+    async fn name_that_only_a_copy_links_to_the_subject_is_erased_in_the_log() {
+        let fixture = Fixture::small().await;
+        let control = &fixture.control;
+        erase_except_in(&fixture, &fixture.directory.path().join("before-restore-1")).await;
+        let from = source("10.9.8.7");
+        let wrong = control
+            .sign_in
+            .by_password(NAME, Secret::new("not this one"), None, &from);
+        assert!(wrong.await.is_err());
+
+        assert_eq!(erased(control, "account-4711").await.unwrap(), 2);
+        assert_eq!(of(&fixture.entries().await, "sign_in").actor.name, ERASED);
+    }
+}

@@ -100,6 +100,9 @@ async fn preview(
     if !ErasurePreview::is_reason(&form.reason) {
         return Ok(back_with_error(console, PAGE, "invalid", ""));
     }
+    if found.people.is_empty() {
+        return Ok(back_with_error(console, PAGE, "copies-remain", ""));
+    }
     let request = ErasureRequest {
         by: match form.by {
             By::Name => "name",

@@ -79,4 +79,7 @@ fn erasure_names_the_copy_that_it_cannot_change() {
     assert!(printed.contains(backup.to_str().unwrap()), "{printed}");
     assert!(!printed.contains("before-restore"), "{printed}");
     assert!(fs::read(&backup).unwrap() == content);
+    // The log no longer knows the person, and the copy still may.
+    let again = elsewhere.expect(1, &site, ERASE);
+    assert!(again.contains(backup.to_str().unwrap()), "{again}");
 }
