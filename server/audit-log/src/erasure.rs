@@ -82,7 +82,9 @@ impl PendingErasure {
             destroyed_in_copies: Vec::new(),
             remaining_copies: Vec::new(),
         };
-        let keys = people::find(&log.read, &pending.target).await?;
+        let mut connection = log.read.acquire().await?;
+        let mut keys = people::find(&mut connection, &pending.target).await?;
+        keys.extend(people::find_set_aside(&mut connection, &pending.target).await?);
         pending.add(keys);
         Ok(pending)
     }

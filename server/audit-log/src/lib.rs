@@ -82,6 +82,8 @@ use writer::{IntentClock, LogFiles, Order, Reply, Writer};
 
 /// The log in the data directory, with SQLite.
 pub const AUDIT_FILE: &str = "quorate-audit.db";
+/// Prefix of folders with the files of logs that were tampered with.
+pub const EVIDENCE_PREFIX: &str = "audit-aside-";
 /// The files in the data directory that are rows with PostgreSQL.
 pub const STATE_FILES: [&str; 2] = [deletion::FILE, reports::state::FILE];
 /// Entries that can wait to be written; when the queue is full, callers wait.

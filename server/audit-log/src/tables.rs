@@ -22,7 +22,7 @@ mod tests {
             let statements = SourceStatements::of(env!("CARGO_MANIFEST_DIR"));
             statements.assert_prepared(&crate::tables::SCHEMA).await;
             // The scenarios `audit_*` run these.
-            statements.assert_built_only_in(&[("tables/entries.rs", 4), ("tables/people.rs", 3)]);
+            statements.assert_built_only_in(&[("tables/entries.rs", 4), ("tables/people.rs", 5)]);
         }
     }
 }

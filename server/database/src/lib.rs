@@ -32,7 +32,7 @@ pub use postgres::{
 };
 pub use query::{Executor, Query, QueryBuilder, query, query_as, query_scalar};
 pub use reserve::Reserve;
-pub use schema::{Guard, Migration, Schema, SchemaState};
+pub use schema::{Guard, Migration, Schema, SchemaState, postgres_tables_matching};
 pub use state_files::StateFiles;
 pub use value::{FromRow, FromValue, SqlRow, TextList, ToValue, Value};
 

@@ -276,6 +276,25 @@ async fn has_table(connection: &mut Connection, name: &str) -> sqlx::Result<bool
     exists.bind(name).fetch_one(connection).await
 }
 
+/// The names of PostgreSQL's tables that match a regular expression, such as those of [`Schema::set_aside`].
+/// Empty with SQLite, which sets whole files aside.
+///
+/// # Errors
+/// An error of the database.
+pub async fn postgres_tables_matching(
+    connection: &mut Connection,
+    pattern: &str,
+) -> sqlx::Result<Vec<String>> {
+    if !connection.is_postgres() {
+        return Ok(Vec::new());
+    }
+    let names = query_scalar(
+        "SELECT tablename::TEXT FROM pg_tables
+         WHERE tablename::TEXT ~ ? AND schemaname = ANY (current_schemas(FALSE))",
+    );
+    names.bind(pattern).fetch_all(connection).await
+}
+
 pub(crate) async fn has_common_tables(connection: &mut Connection) -> sqlx::Result<bool> {
     has_table(connection, "applied_migrations").await
 }

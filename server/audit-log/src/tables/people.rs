@@ -3,16 +3,19 @@
 
 use quorate_audit_verify::personal::{People, PersonKey, PersonalError};
 use quorate_database::{
-    Connection, Executor, FromRow, Query, QueryBuilder, SqlRow, TextList, query, query_as,
-    query_scalar,
+    Connection, Executor, FromRow, Query, QueryBuilder, SqlRow, TextList, postgres_tables_matching,
+    query, query_as, query_scalar,
 };
 use quorate_model::Actor;
-use sqlx::SqlSafeStr;
+use sqlx::{AssertSqlSafe, SqlSafeStr};
 
 use super::removals;
 
 /// The text of a search counts as a name. PostgreSQL refuses index rows of more than 2,704 bytes.
 const MAX_NAME_CHARS: usize = 512;
+
+/// The names of this table in PostgreSQL after `Writer::start_new_log`. They need no quotes in a statement.
+const TABLES_SET_ASIDE: &str = "^aside_[0-9]+_people$";
 
 /// The owner of a key. A user whose name changes gets another key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -165,6 +168,21 @@ pub(crate) async fn find(
     bind_target(FIND, target).fetch_all(read).await
 }
 
+/// Like [`find`], in the earlier logs that PostgreSQL keeps as evidence.
+pub(crate) async fn find_set_aside(
+    connection: &mut Connection,
+    target: &ErasureTarget,
+) -> sqlx::Result<Vec<FoundKey>> {
+    let tables = postgres_tables_matching(connection, TABLES_SET_ASIDE).await?;
+    let mut keys = Vec::new();
+    for table in tables {
+        let statement = format!("WITH people AS (SELECT * FROM {table}) {FIND}");
+        let select = bind_target(AssertSqlSafe(statement), target);
+        keys.extend(select.fetch_all(&mut *connection).await?);
+    }
+    Ok(keys)
+}
+
 pub(crate) fn ids(keys: &[FoundKey]) -> Vec<String> {
     keys.iter().map(|key| key.id.clone()).collect()
 }
@@ -213,6 +231,20 @@ pub(crate) async fn forget(connection: &mut Connection, ids: &[String]) -> sqlx:
             .bind(id)
             .execute(&mut *connection)
             .await?;
+    }
+    Ok(())
+}
+
+/// Destroys keys that [`find_set_aside`] has found.
+pub(crate) async fn forget_set_aside(
+    connection: &mut Connection,
+    ids: &[String],
+) -> sqlx::Result<()> {
+    let tables = postgres_tables_matching(connection, TABLES_SET_ASIDE).await?;
+    for table in tables {
+        let statement = format!("DELETE FROM {table} WHERE id IN (SELECT value FROM json_each(?))");
+        let delete = query(AssertSqlSafe(statement)).bind(TextList(ids));
+        delete.execute(&mut *connection).await?;
     }
     Ok(())
 }

@@ -10,15 +10,12 @@ use sqlx::sqlite::SqliteConnectOptions;
 
 use super::{Signing, Writer};
 use crate::{
-    LogError,
+    EVIDENCE_PREFIX, LogError,
     error::{Trouble, is_damage},
     shared::Shared,
     tables,
     wal_checkpoint::file_identity,
 };
-
-/// Prefix of folders with the files of logs that were tampered with.
-const EVIDENCE_PREFIX: &str = "audit-aside-";
 
 /// State of the log's files while a connection is open.
 #[derive(Default)]

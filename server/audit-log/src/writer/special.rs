@@ -90,7 +90,9 @@ impl Writer {
         let mut transaction = connection.begin().await?;
         let mut tree = self.tree(&mut transaction).await?;
         let ids = people::ids(&people::find(&mut *transaction, target).await?);
+        let set_aside = people::ids(&people::find_set_aside(&mut transaction, target).await?);
         destroyed.extend_from_slice(&ids);
+        destroyed.extend_from_slice(&set_aside);
         destroyed.sort_unstable();
         destroyed.dedup();
         if destroyed.is_empty() {
@@ -103,6 +105,7 @@ impl Writer {
             return Ok(ErasureResult::OnHold);
         }
         people::forget(&mut transaction, &ids).await?;
+        people::forget_set_aside(&mut transaction, &set_aside).await?;
         self.identity_keys.forget();
         draft.sent = json!({ "keys": &destroyed });
         let drafts = [&draft.escaped()];

@@ -1,5 +1,5 @@
-//! The copies of the audit log that an upgrade, a restore and a move to PostgreSQL leave in the data directory.
-//! They have the keys of people's names, so an erasure has to reach them.
+//! The copies of the audit log that an upgrade, a restore, tampering and a move to PostgreSQL leave in the data
+//! directory. They have the keys of people's names, so an erasure has to reach them.
 
 use std::{
     fs::{self, File},
@@ -8,7 +8,7 @@ use std::{
 };
 
 use quorate_audit_log::{
-    AUDIT_FILE,
+    AUDIT_FILE, EVIDENCE_PREFIX,
     erasure::{PendingErasure, erase_in_copy},
     signing_keys,
 };
@@ -65,29 +65,52 @@ fn report_remaining(pending: &mut PendingErasure, copy: PathBuf, error: &Control
 }
 
 fn list(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let mut copies = vec![
-        directory.join(UPGRADE_BACKUP),
-        directory.join(MOVED_FOLDER).join(AUDIT_FILE),
-    ];
+    let mut folders = vec![directory.join(MOVED_FOLDER)];
     for entry in fs::read_dir(directory)? {
-        let name = entry?.file_name();
-        if name.to_string_lossy().starts_with(BEFORE_RESTORE) {
-            copies.push(directory.join(name).join(AUDIT_FILE));
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.starts_with(BEFORE_RESTORE) || name.starts_with(EVIDENCE_PREFIX) {
+            folders.push(entry.path());
         }
     }
-    copies.retain(|copy| match copy.metadata() {
+    let mut copies = vec![directory.join(UPGRADE_BACKUP)];
+    copies.extend(
+        folders
+            .iter()
+            .map(|folder| database_or_wal(folder, AUDIT_FILE)),
+    );
+    copies.retain(|copy| may_have_content(copy));
+    Ok(copies)
+}
+
+/// SQLite reaches a write-ahead log only through its database. One that is alone is a copy of its own.
+fn database_or_wal(folder: &Path, name: &str) -> PathBuf {
+    let database = folder.join(name);
+    if may_have_content(&database) {
+        database
+    } else {
+        folder.join(format!("{name}-wal"))
+    }
+}
+
+fn may_have_content(file: &Path) -> bool {
+    match file.metadata() {
         Ok(found) => found.len() > 0,
         Err(error) => error.kind() != io::ErrorKind::NotFound,
-    });
-    Ok(copies)
+    }
 }
 
 async fn search_copy(core: &Core, copy: &Path, pending: &mut PendingErasure) -> Result<()> {
     if copy.ends_with(UPGRADE_BACKUP) {
         let (work, _) = unpack_backup(core, copy).await?;
         pending.search_copy(&work.path().join(AUDIT_FILE)).await?;
-    } else {
+    } else if copy.ends_with(AUDIT_FILE) {
         pending.search_copy(copy).await?;
+    } else {
+        return Err(ControlError::invalid(
+            "a write-ahead log cannot be read without its database",
+            "Delete it.",
+        ));
     }
     Ok(())
 }

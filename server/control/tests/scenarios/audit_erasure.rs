@@ -354,6 +354,27 @@ mod sqlite {
     }
 
     #[tokio::test]
+    async fn erasure_changes_a_log_that_was_set_aside_and_names_a_lone_wal() {
+        let fixture = Fixture::small().await;
+        let directory = fixture.directory.path();
+        let folder = directory.join("audit-aside-1");
+        erase_except_in(&fixture, &folder).await;
+        fs::create_dir(directory.join("audit-aside-2")).unwrap();
+        let wal = directory.join("audit-aside-2/quorate-audit.db-wal");
+        fs::write(&wal, NAME).unwrap();
+
+        let machine = fixture.control.access.command_line_operator();
+        let administration = &fixture.control.audit_administration;
+        for keys in [1, 0] {
+            let erasure = administration.erase(&machine, None, Some(NAME), REASON);
+            let erasure = erasure.await.unwrap();
+            assert_eq!(erasure.keys, keys);
+            assert_eq!(erasure.remaining_copies, [wal.as_path()]);
+        }
+        assert!(!Part::AuditLog.contains(&folder, NAME).await);
+    }
+
+    #[tokio::test]
     async fn name_that_only_a_copy_links_to_the_subject_is_erased_in_the_log() {
         let fixture = Fixture::small().await;
         let control = &fixture.control;
