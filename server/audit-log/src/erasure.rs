@@ -108,6 +108,16 @@ impl PendingErasure {
         Ok(())
     }
 
+    /// Whether this is about the user with this ID and these names.
+    #[must_use]
+    pub fn covers_user(&self, issuer: &str, subject: &str, names: &[&str]) -> bool {
+        let is_owner = |person: &ErasedPerson| person.issuer == issuer && person.subject == subject;
+        let name = self.target.name.as_deref();
+        self.target.subject.as_deref() == Some(subject)
+            || name.is_some_and(|name| names.contains(&name))
+            || self.people.iter().any(is_owner)
+    }
+
     fn add(&mut self, keys: Vec<FoundKey>) {
         for FoundKey { owner, .. } in keys {
             let person = ErasedPerson {

@@ -251,6 +251,15 @@ impl AuditAdministration {
         add_evidence(&mut draft, proved.as_ref());
         // The copies come first: if this is interrupted, the person is still in the log, and can be erased again.
         Box::pin(own_copies::erase(&self.core, &mut pending)).await?;
+        if self
+            .access
+            .external_user_table
+            .erase_names(&pending)
+            .await?
+        {
+            // Makes open streams check their user now.
+            self.core.tick();
+        }
         Ok(erasure::erase(log, pending, draft).await?)
     }
 

@@ -1,5 +1,6 @@
 //! The copies of the audit log that an upgrade, a restore, tampering and a move to PostgreSQL leave in the data
-//! directory. They have the keys of people's names, so an erasure has to reach them.
+//! directory. They have the keys of people's names, and copies of the store have the names of external users.
+//! So an erasure has to reach both.
 
 use std::{
     fs::{self, File},
@@ -12,13 +13,18 @@ use quorate_audit_log::{
     erasure::{PendingErasure, erase_in_copy},
     signing_keys,
 };
+use quorate_database::sqlite;
 
 use super::{
     WorkFolder,
     archive::{self, BackupManifest},
     blocking, install_archive, require_room,
 };
-use crate::{ControlError, Core, Result, base::data_version::UPGRADE_BACKUP};
+use crate::{
+    ControlError, Core, Result,
+    auth::store::erase_user_names,
+    base::{data_version::UPGRADE_BACKUP, database::STORE_FILE},
+};
 
 /// The folder that keeps the files of SQLite after a move.
 pub(crate) const MOVED_FOLDER: &str = "moved-to-postgresql";
@@ -41,13 +47,15 @@ pub(crate) async fn search(
     Ok(pending)
 }
 
-/// Destroys a person's keys in all copies that [`search`] could read.
+/// Destroys a person's keys and names in all copies that [`search`] could read.
 pub(crate) async fn erase(core: &Core, pending: &mut PendingErasure) -> Result<()> {
     let mut copies = list(&core.data_dir).map_err(ControlError::file(&core.data_dir))?;
     copies.retain(|copy| !pending.remaining_copies.contains(copy));
     for copy in copies {
         let erased = if copy.ends_with(UPGRADE_BACKUP) {
             Box::pin(erase_in_backup(core, &copy, pending)).await
+        } else if copy.ends_with(STORE_FILE) {
+            erase_in_store(&copy, pending).await.map(|_| Vec::new())
         } else {
             erase_in_log(core, &copy, pending).await
         };
@@ -74,11 +82,9 @@ fn list(directory: &Path) -> io::Result<Vec<PathBuf>> {
         }
     }
     let mut copies = vec![directory.join(UPGRADE_BACKUP)];
-    copies.extend(
-        folders
-            .iter()
-            .map(|folder| database_or_wal(folder, AUDIT_FILE)),
-    );
+    for folder in &folders {
+        copies.extend(archive::DATABASES.map(|name| database_or_wal(folder, name)));
+    }
     copies.retain(|copy| may_have_content(copy));
     Ok(copies)
 }
@@ -106,7 +112,7 @@ async fn search_copy(core: &Core, copy: &Path, pending: &mut PendingErasure) -> 
         pending.search_copy(&work.path().join(AUDIT_FILE)).await?;
     } else if copy.ends_with(AUDIT_FILE) {
         pending.search_copy(copy).await?;
-    } else {
+    } else if !copy.ends_with(STORE_FILE) {
         return Err(ControlError::invalid(
             "a write-ahead log cannot be read without its database",
             "Delete it.",
@@ -121,6 +127,19 @@ async fn erase_in_log(core: &Core, file: &Path, pending: &PendingErasure) -> Res
     let size = file.metadata().map_err(ControlError::file(file))?.len();
     require_room(&core.data_dir, size)?;
     Ok(Box::pin(erase_in_copy(pending, file)).await?)
+}
+
+/// Returns whether the store had names of the person.
+async fn erase_in_store(file: &Path, pending: &PendingErasure) -> Result<bool> {
+    let erase = async {
+        let options = sqlite::options(file).create_if_missing(false);
+        let mut copy = sqlite::connect(&options.pragma("secure_delete", "ON")).await?;
+        let erased = erase_user_names(&mut copy, pending).await;
+        copy.close().await?;
+        erased
+    };
+    let erased = Box::pin(erase).await;
+    erased.map_err(ControlError::store("erasing the names of a user"))
 }
 
 async fn unpack_backup(core: &Core, backup: &Path) -> Result<(WorkFolder, BackupManifest)> {
@@ -143,7 +162,8 @@ async fn erase_in_backup(
 ) -> Result<Vec<String>> {
     let (work, old) = unpack_backup(core, backup).await?;
     let ids = erase_in_log(core, &work.path().join(AUDIT_FILE), pending).await?;
-    if ids.is_empty() {
+    let had_names = erase_in_store(&work.path().join(STORE_FILE), pending).await?;
+    if ids.is_empty() && !had_names {
         return Ok(ids);
     }
     let directory = core.data_dir.clone();

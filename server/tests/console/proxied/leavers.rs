@@ -18,6 +18,13 @@ async fn visit(console: &Running, user: &str, name: &str) -> u16 {
     page.status().as_u16()
 }
 
+async fn erase(console: &Running, subject: &str) {
+    let machine = console.control.access.command_line_operator();
+    let administration = &console.control.audit_administration;
+    let erased = administration.erase(&machine, Some(subject), None, "request 7");
+    assert!(erased.await.unwrap().remaining_copies.is_empty());
+}
+
 /// Runs `quorate user …`. Returns its exit code and all output.
 async fn user_command(folder: &Path, arguments: &[&str]) -> (i32, String) {
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
@@ -123,6 +130,27 @@ async fn administrator_disables_external_person_on_the_access_page() {
     assert_eq!(entries[0].actor.subject, "root");
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn erased_person_loses_their_names_and_stays_denied() {
+    const EMAIL: &str = "anna@example.com";
+    let folder = tempfile::tempdir().unwrap();
+    let console = start(folder.path(), "").await;
+    assert_eq!(visit(&console, "u-17", EMAIL).await, 200);
+    let token = token_of(&console, person("u-17", "admins")).await;
+    let other = token_of(&console, person("u-18", "admins")).await;
+    assert_eq!(visit(&console, "u-18", "Bob").await, 200);
+    console.stop().await;
+    let console = start(folder.path(), "denied_users = [\"anna@example.com\"]").await;
+
+    erase(&console, "u-17").await;
+    let (_, list) = user_command(folder.path(), &["list"]).await;
+    assert!(!list.contains(EMAIL) && list.contains("Bob"), "{list}");
+    assert_eq!(sees_cluster(&console, &token).await, 401);
+    assert_eq!(sees_cluster(&console, &other).await, 200);
+    assert_eq!(visit(&console, "u-17", EMAIL).await, 404);
+    assert_eq!(sees_cluster(&console, &token).await, 401);
+}
+
 /// Version 0.1.0 stored no names.
 #[tokio::test(flavor = "multi_thread")]
 async fn person_without_stored_names_is_denied_by_the_name_in_the_audit_log() {
@@ -137,4 +165,29 @@ async fn person_without_stored_names_is_denied_by_the_name_in_the_audit_log() {
     console.stop().await;
     let console = start(folder.path(), "denied_users = [\"anna@example.com\"]").await;
     assert_eq!(sees_cluster(&console, &token).await, 401);
+}
+
+mod sqlite {
+    use quorate_database::query_scalar;
+
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn erased_person_loses_their_names_in_a_copy_of_the_store() {
+        let folder = tempfile::tempdir().unwrap();
+        let console = start(folder.path(), "").await;
+        assert_eq!(visit(&console, "u-17", "Anna").await, 200);
+        assert_eq!(visit(&console, "u-18", "Bob").await, 200);
+        token_of(&console, person("u-17", "admins")).await;
+        let data = folder.path().join("data");
+        let copy = data.join("before-restore-1");
+        std::fs::create_dir(&copy).unwrap();
+        let vacuum = format!("VACUUM INTO '{}'", copy.join("quorate.db").display());
+        Part::Store.execute(&data, &vacuum).await;
+
+        erase(&console, "u-17").await;
+        let mut store = Part::Store.connect(&copy).await;
+        let names = query_scalar::<String>("SELECT known_as FROM external_users ORDER BY person");
+        assert_eq!(names.fetch_all(&mut store).await.unwrap(), ["", "Bob"]);
+    }
 }

@@ -1,16 +1,22 @@
 //! Users whom a sign-on proxy or an OpenID provider has reported, and which of them are disabled.
 
-use quorate_database::{FromRow, SqlRow, query, query_as};
+use quorate_audit_log::erasure::PendingErasure;
+use quorate_database::{Connection, FromRow, SqlRow, query, query_as};
 use quorate_model::Timestamp;
 
 use crate::{
     ControlError, Database, Json, Result,
-    base::database::{json, time},
+    base::{
+        database::{json, time},
+        schema::SCHEMA,
+    },
     secrets,
 };
 
 /// Limits what a user who keeps changing their name can add.
 const MAX_NAMES: usize = 32;
+/// The number of the migration that adds the names of users and their refresh tokens.
+const RIGHTS_MIGRATION: u64 = 2;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct StoredUser {
@@ -22,7 +28,7 @@ pub(crate) struct StoredUser {
     pub(crate) groups: Vec<String>,
     /// The last request through the proxy, or the last sign-in at the provider.
     pub(crate) seen_at: Timestamp,
-    /// Whether the provider has refused a renewal since then.
+    /// Whether the provider has refused a renewal since then, or the names were erased.
     pub(crate) is_refused: bool,
 }
 
@@ -86,6 +92,43 @@ pub(crate) fn user_hash(key: &str) -> String {
     secrets::digest(key)
 }
 
+/// False for a store of version 0.1.0 that is not migrated yet.
+pub(crate) async fn has_names_and_refresh_tokens(store: &mut Connection) -> sqlx::Result<bool> {
+    Ok(SCHEMA.version(store).await? >= RIGHTS_MIGRATION)
+}
+
+/// Removes the names of an erased person from the store, or from a copy of it. Returns whether it had any.
+///
+/// Without the names, `denied_users` no longer matches. So the user has no rights until the proxy or the provider
+/// reports them again, with their names.
+pub(crate) async fn erase_user_names(
+    store: &mut Connection,
+    pending: &PendingErasure,
+) -> sqlx::Result<bool> {
+    if !has_names_and_refresh_tokens(store).await? {
+        return Ok(false);
+    }
+    let mut transaction = store.begin().await?;
+    let select = query_as("SELECT person, known_as FROM external_users WHERE known_as <> ''");
+    let mut users: Vec<(String, String)> = select.fetch_all(&mut *transaction).await?;
+    users.retain(|(key, names)| {
+        let (subject, issuer) = key.split_once('\n').unwrap_or((key.as_str(), ""));
+        let names: Vec<&str> = names.lines().collect();
+        pending.covers_user(issuer, subject, &names)
+    });
+    for (key, _) in &users {
+        // Another `seen_at` keeps a renewal that is under way from saving the names again: see `save_claims`.
+        let clear = query(
+            "UPDATE external_users SET known_as = '', refused = 1, seen_at = seen_at - 1 WHERE person = ?",
+        );
+        clear.bind(key).execute(&mut *transaction).await?;
+        let delete = query("DELETE FROM refresh_tokens WHERE person = ?");
+        delete.bind(key).execute(&mut *transaction).await?;
+    }
+    transaction.commit().await?;
+    Ok(!users.is_empty())
+}
+
 #[derive(Clone)]
 pub(crate) struct ExternalUserTable(pub(crate) Database);
 
@@ -127,6 +170,17 @@ impl ExternalUserTable {
         .bind(&user.key)
         .bind(user.seen_at.unix_ms());
         self.0.execute("saving the groups of a user", update).await
+    }
+
+    /// See [`erase_user_names`].
+    pub(crate) async fn erase_names(&self, pending: &PendingErasure) -> Result<bool> {
+        let erase = async {
+            let mut connection = self.0.write.acquire().await?;
+            erase_user_names(&mut connection, pending).await
+        };
+        erase
+            .await
+            .map_err(ControlError::store("erasing the names of a user"))
     }
 
     /// Deletes users who were last seen before this time. Those who are disabled stay so.
