@@ -29,7 +29,8 @@ pub const DONE: &str = "The person was erased.";
 pub const UNSETTLED: &str = "The person was erased. The deleted keys remain in a temporary database file until \
     nobody reads the log. Quorate removes them automatically.";
 pub const IN_POSTGRES: &str = "The person was erased. PostgreSQL keeps the deleted keys in its files until you \
-    run VACUUM FULL on their tables, and in its write-ahead log and backups until those expire.";
+    run VACUUM FULL on their tables, and in its write-ahead log and backups until those expire. The erasure does \
+    not reach other instances: delete moved-to-postgresql, before-… and audit-aside-… in their data directories.";
 pub const BACK: &str = "Back";
 
 #[must_use]

@@ -205,4 +205,11 @@ mod tests {
         assert!(!html.contains(words::HOLDS));
         assert!(form(&frame(), &[], Some("erased"), None).contains(words::DONE));
     }
+
+    #[test]
+    fn result_on_postgresql_names_the_copies_on_other_instances() {
+        let html = form(&frame(), &[], Some("postgresql"), None);
+        let advice = "other instances: delete moved-to-postgresql";
+        assert!(html.contains(advice), "{html}");
+    }
 }
