@@ -70,6 +70,9 @@ impl Reserve {
     /// can take it, and a commit needs nothing else: while the database cannot grow, its pages stay in the WAL.
     ///
     /// Call this regularly, because SQLite frees the space when it truncates or deletes the WAL.
+    ///
+    /// This does not outlast a restart. Keeping the files would not help: the first connection of a process
+    /// truncates the index of the WAL, and then needs that space again.
     pub fn hold_for(database: &Path) {
         let mut wal = database.as_os_str().to_owned();
         wal.push("-wal");

@@ -198,6 +198,7 @@ mod needs_root {
         let found = issues.iter().find(|(_, issue)| issue.code == code);
         let hint = found.and_then(|(_, issue)| issue.hint.clone()).unwrap();
         assert!(hint.contains("Free 24 MB"), "{hint}");
+        assert!(hint.contains("Do not restart Quorate"), "{hint}");
 
         std::fs::remove_file(filling).unwrap();
         wait::until("there is a reserve again", wait::DEFAULT, async || {

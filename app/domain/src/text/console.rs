@@ -42,7 +42,7 @@ pub const DISK_FULL: &str = "The disk with Quorate's data is full. Changes are d
 pub fn disk_full_fix(wanted: u64) -> String {
     let wanted = wanted.div_ceil(1024 * 1024);
     format!(
-        "Free {wanted} MB on the disk with the data directory, or enlarge the disk. Quorate then accepts changes again without a restart."
+        "Free {wanted} MB on the disk with the data directory, or enlarge the disk. Quorate then accepts changes again. Do not restart Quorate before that: a stop releases the space that sign-in and emergency access need."
     )
 }
 pub const DATABASE_DAMAGED: &str = "The database quorate.db is damaged. Sign-in may fail.";
