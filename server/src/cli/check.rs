@@ -193,12 +193,16 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
             lines.push(no_renewal_line(&issuer));
         }
     }
-    if let Some(mapping) = identity.proxied().and(identity.role_mapping()) {
+    if let Some(mapping) = identity.role_mapping() {
+        let remedy = match identity.oidc() {
+            Some(_) => "signs in to Quorate again",
+            None => "opens Quorate in a browser",
+        };
         // `saved_state_line` reports a store that cannot be read.
         let found =
             tokens_of_absent_owners(&configuration.data_dir, mapping, quorate_clock::now()).await;
         let found = found.into_iter().flatten();
-        lines.extend(found.map(|(token, lapses_at)| absent_owner_line(&token, lapses_at)));
+        lines.extend(found.map(|(token, lapses_at)| absent_owner_line(&token, lapses_at, remedy)));
     }
     for (destination, result) in copies::diagnose(&configuration.copies).await {
         let hint = "Until this is fixed, nothing is copied there.";
@@ -320,9 +324,9 @@ fn no_renewal_line(issuer: &str) -> CheckLine {
     ))
 }
 
-fn absent_owner_line(token: &str, lapses_at: Timestamp) -> CheckLine {
+fn absent_owner_line(token: &str, lapses_at: Timestamp, remedy: &str) -> CheckLine {
     let text = format!(
-        "The API token {token} works only until {}, unless its owner opens Quorate in a browser.",
+        "The API token {token} works only until {}, unless its owner {remedy}.",
         lapses_at.in_words()
     );
     CheckLine::new(CheckMark::Warning, "identity", text).with_hint(Some(

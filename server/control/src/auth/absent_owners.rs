@@ -1,12 +1,14 @@
 //! Finds the API tokens that will stop working because their owner does not visit. A proxy reports a person's groups
-//! only during a visit.
+//! only during a visit, and an OpenID provider only at a sign-in unless Quorate has a refresh token.
 
 use std::path::Path;
 
 use quorate_database::query_as;
 use quorate_model::Timestamp;
 
-use super::{external_rights::groups_life_ms, role_mapping::RoleMapping};
+use super::{
+    external_rights::groups_life_ms, role_mapping::RoleMapping, store::has_names_and_refresh_tokens,
+};
 use crate::{ControlError, Result, base::database::read_only_connection};
 
 /// A person who uses a token themselves also opens the pages now and then.
@@ -26,13 +28,19 @@ pub async fn tokens_of_absent_owners(
         return Ok(Vec::new());
     };
     let read = async {
-        let rows: Vec<(String, i64, i64)> = query_as(
+        let statement = if has_names_and_refresh_tokens(&mut connection).await? {
+            // The tokens of a refused person have stopped already.
             "SELECT tokens.name, tokens.expires_at, external_users.seen_at
              FROM tokens JOIN external_users ON external_users.person = tokens.creator
-             WHERE tokens.revoked_at IS NULL ORDER BY tokens.name",
-        )
-        .fetch_all(&mut connection)
-        .await?;
+             WHERE tokens.revoked_at IS NULL AND external_users.refused = 0
+                 AND tokens.creator NOT IN (SELECT person FROM refresh_tokens)
+             ORDER BY tokens.name"
+        } else {
+            "SELECT tokens.name, tokens.expires_at, external_users.seen_at
+             FROM tokens JOIN external_users ON external_users.person = tokens.creator
+             WHERE tokens.revoked_at IS NULL ORDER BY tokens.name"
+        };
+        let rows: Vec<(String, i64, i64)> = query_as(statement).fetch_all(&mut connection).await?;
         connection.close().await?;
         Ok(rows)
     };

@@ -10,7 +10,9 @@ mod tokens;
 
 pub(crate) use accounts::{AccountTable, LinkTable, StoredAccount, UsedLink};
 pub(crate) use break_glass::BreakGlassTable;
-pub(crate) use external_users::{ExternalUserTable, StoredUser, erase_user_names, user_hash};
+pub(crate) use external_users::{
+    ExternalUserTable, StoredUser, erase_user_names, has_names_and_refresh_tokens, user_hash,
+};
 pub(crate) use passkeys::{PasskeyTable, StoredPasskey};
 pub(crate) use refresh_tokens::{RefreshTokenTable, StoredRefreshToken};
 pub(crate) use sessions::{SessionTable, StoredSession};

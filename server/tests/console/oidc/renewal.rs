@@ -363,3 +363,33 @@ async fn check_warns_only_of_provider_that_rules_out_refresh_tokens() {
         assert_eq!(has_warning, is_warned, "{printed}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_names_the_token_of_an_absent_person_without_a_refresh_token() {
+    let setup = OidcSetup::renewing().await;
+    let session = setup.session().await;
+    setup.api_token(&session).await;
+    setup.age_visit(2 * DAY_MS).await;
+    let OidcSetup { console, provider } = setup;
+    let parts = console.stopped().await;
+    let data = parts.data.path().join("data");
+    let (folder, text) = configured(&provider, "");
+    let file = folder.path().join("quorate.toml");
+    std::fs::write(&file, format!("[server]\ndata_dir = {data:?}\n{text}")).unwrap();
+    let check = async || {
+        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let output = command.args(["check", "--config"]).arg(&file).output();
+        String::from_utf8(output.await.unwrap().stdout).unwrap()
+    };
+    assert!(!check().await.contains("annas"));
+
+    let before_migration = "DROP TABLE refresh_tokens;
+        DELETE FROM applied_migrations WHERE name = 'store' AND number > 1";
+    for statements in ["DELETE FROM refresh_tokens", before_migration] {
+        Part::Store.execute(&data, statements).await;
+        let printed = check().await;
+        for expected in ["token annas works only until", "signs in"] {
+            assert!(printed.contains(expected), "{statements}: {printed}");
+        }
+    }
+}
