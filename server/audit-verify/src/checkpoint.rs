@@ -63,29 +63,27 @@ impl Signed {
     /// `Malformed` if the file contains anything else.
     pub fn all(text: &str) -> Result<Vec<Self>, NoteError> {
         let mut reader = CheckpointReader::default();
+        let mut notes: Vec<String> = Vec::new();
         for line in text.split_inclusive('\n') {
-            reader.add_line(line)?;
+            notes.extend(reader.add_line(line)?);
         }
-        reader.finish()
+        notes.extend(reader.finish());
+        notes.iter().map(|note| Self::parse(note)).collect()
     }
 }
 
-/// Parses appended checkpoints line by line.
+/// Splits appended checkpoints into their notes, line by line.
 #[derive(Default)]
 pub(crate) struct CheckpointReader {
-    complete: Vec<Signed>,
     note: String,
     is_signed: bool,
 }
 
 impl CheckpointReader {
-    /// `line` has its line end.
-    pub(crate) fn add_line(&mut self, line: &str) -> Result<(), NoteError> {
+    /// `line` has its line end. Returns the note that has ended before it.
+    pub(crate) fn add_line(&mut self, line: &str) -> Result<Option<String>, NoteError> {
         let is_signature = line.starts_with('\u{2014}');
-        if self.is_signed && !is_signature {
-            self.complete.push(Signed::parse(&self.note)?);
-            self.note.clear();
-        }
+        let complete = (self.is_signed && !is_signature).then(|| std::mem::take(&mut self.note));
         self.is_signed = is_signature;
         if self.note.len() + line.len() > MAX_NOTE {
             return Err(NoteError::Malformed);
@@ -93,14 +91,12 @@ impl CheckpointReader {
         if !(self.note.is_empty() && line == "\n") {
             self.note.push_str(line);
         }
-        Ok(())
+        Ok(complete)
     }
 
-    pub(crate) fn finish(mut self) -> Result<Vec<Signed>, NoteError> {
-        if !self.note.is_empty() {
-            self.complete.push(Signed::parse(&self.note)?);
-        }
-        Ok(self.complete)
+    /// The last note.
+    pub(crate) fn finish(self) -> Option<String> {
+        Some(self.note).filter(|note| !note.is_empty())
     }
 }
 

@@ -55,6 +55,9 @@ for name in ["huge", "huge.manifest", "huge.tlog-proof"]:
         file.truncate(2 * HUGE)
 for name in ["small.tlog-proof", "huge.tlog-proof.json"]:
     open(name, "wb").close()
+with open("repeated.checkpoints", "wb") as file:
+    checkpoint = f"{'a' * 20_000}\n1\n{'A' * 43}=\n\n\N{EM DASH} log AAAAAAAA\n".encode()
+    file.write(checkpoint * (32 * MIB // len(checkpoint)))
 with open("secret.toml", "w") as file:
     file.write(f'[server]\ndata_dir = "{os.getcwd()}/data"\n')
     file.write('[[clusters]]\nname = "bao"\nkind = "openbao"\n')

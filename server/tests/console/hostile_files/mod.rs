@@ -9,7 +9,7 @@ const MOST_SECONDS: f64 = 2.0;
 const MOST_KILOBYTES: f64 = 200_000.0;
 
 /// Each command, with a part of the reason that it prints.
-const REFUSALS: [(&str, &str); 16] = [
+const REFUSALS: [(&str, &str); 17] = [
     ("snapshot verify long-name.gz", "limit"),
     ("snapshot verify zeros.gz", "limit"),
     ("snapshot verify shared-pages.snap", "is not valid"),
@@ -28,6 +28,10 @@ const REFUSALS: [(&str, &str); 16] = [
         "limit",
     ),
     ("audit verify huge --key keys --checkpoint huge", "limit"),
+    (
+        "audit verify huge --key keys --checkpoint repeated.checkpoints",
+        "repeated checkpoints per file",
+    ),
     ("audit verify huge --key /dev/zero", "limit"),
     ("audit verify huge.manifest --key keys", "limit"),
     ("audit verify huge.tlog-proof --key keys", "limit"),
