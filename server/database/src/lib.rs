@@ -118,6 +118,9 @@ fn misconfigured(text: impl Into<String>) -> sqlx::Error {
     sqlx::Error::Configuration(text.into().into())
 }
 
+const OLD_CERTIFICATE: &str = "the server's certificate is of X.509 version 1, which Quorate cannot use. Issue it \
+    again with a subjectAltName for the host, for example with `openssl x509 -req -extfile`";
+
 /// The cause of an error as a clause, without the words that sqlx puts before it.
 #[must_use]
 pub fn cause(error: &sqlx::Error) -> String {
@@ -132,6 +135,10 @@ pub fn cause(error: &sqlx::Error) -> String {
         },
         sqlx::Error::Io(cause) if cause.kind() == std::io::ErrorKind::UnexpectedEof => {
             "the database closed the connection".to_owned()
+        }
+        // Also with an `sslmode` that verifies nothing.
+        sqlx::Error::Io(cause) if quorate_net::is_version_1_certificate(cause) => {
+            OLD_CERTIFICATE.to_owned()
         }
         sqlx::Error::Io(cause) => cause.to_string(),
         sqlx::Error::PoolTimedOut => "no connection to the database in time".to_owned(),

@@ -7,3 +7,4 @@ mod verifier;
 
 pub use http::client_builder;
 pub use tls::{NameCheck, PROVIDER, TlsError, TlsSettings};
+pub use verifier::is_version_1_certificate;

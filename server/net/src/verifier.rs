@@ -26,6 +26,13 @@ use crate::{PROVIDER, TlsError};
 static SYSTEM: LazyLock<Option<rustls_platform_verifier::Verifier>> =
     LazyLock::new(|| rustls_platform_verifier::Verifier::new(Arc::clone(&PROVIDER)).ok());
 
+/// Whether a handshake has failed because the server's certificate is older than X.509 version 3. No setting helps,
+/// because rustls cannot read its key. rustls has no variant for this cause, so only the text shows it.
+#[must_use]
+pub fn is_version_1_certificate(error: &dyn std::fmt::Display) -> bool {
+    error.to_string().contains("UnsupportedCertVersion")
+}
+
 /// The certificates of one `ca_file`.
 #[derive(Debug)]
 pub(crate) struct Authorities {
@@ -239,6 +246,25 @@ mod tests {
         verifier.accepts_any_name = true;
         assert!(accepts(&verifier, &issued(&own, "n2.example")));
         assert!(!accepts(&verifier, &issued(&other, "n1.example")));
+    }
+
+    #[test]
+    fn certificate_of_version_1_is_told_apart_from_an_untrusted_one() {
+        const VERSION_3: [u8; 5] = [0xa0, 3, 2, 1, 2];
+        let [own, other] = ["own", "other"].map(|name| self_signed(name, &[], VALID));
+        let mut old = issued(&own, "n1.example").to_vec();
+        let version = old.windows(5).position(|bytes| bytes == VERSION_3);
+        old[version.unwrap() + 4] = 0;
+        let name = ServerName::try_from("n1.example").unwrap();
+        for (certificate, is_old) in [
+            (CertificateDer::from(old), true),
+            (issued(&other, "n1.example"), false),
+        ] {
+            let verifier = trusting(&own);
+            let result =
+                verifier.verify_server_cert(&certificate, &[], &name, &[], UnixTime::now());
+            assert_eq!(is_version_1_certificate(&result.unwrap_err()), is_old);
+        }
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Mutex, PoisonError},
 };
 
-use quorate_net::{NameCheck, TlsSettings};
+use quorate_net::{NameCheck, TlsSettings, is_version_1_certificate};
 use sqlx::postgres::{PgConnectOptions, PgSslMode};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
@@ -20,6 +20,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream, rustls::pki_types::ServerNam
 use url::Url;
 
 use super::CONNECT_TIMEOUT;
+use crate::OLD_CERTIFICATE;
 
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 const NO_TLS: &str = "the server offers no TLS. Set ssl = on in postgresql.conf. If something else protects this \
@@ -166,7 +167,15 @@ impl Tunnel {
         let name = ServerName::try_from(self.host.clone())?;
         let connector = TlsConnector::from(Arc::new(config));
         let connected = connector.connect(name, stream).await;
-        Ok(connected.map_err(|error| format!("{error}. {NOT_TRUSTED}"))?)
+        Ok(connected.map_err(|error| describe_handshake_error(&error))?)
+    }
+}
+
+fn describe_handshake_error(error: &io::Error) -> String {
+    if is_version_1_certificate(error) {
+        OLD_CERTIFICATE.to_owned()
+    } else {
+        format!("{error}. {NOT_TRUSTED}")
     }
 }
 
@@ -187,6 +196,17 @@ mod tests {
     use sqlx::ConnectOptions as _;
 
     use super::*;
+
+    #[test]
+    fn certificate_of_version_1_gets_its_own_advice_in_every_mode() {
+        let error =
+            io::Error::other("invalid peer certificate: Other(OtherError(UnsupportedCertVersion))");
+        let verified = describe_handshake_error(&error);
+        for text in [verified, crate::cause(&sqlx::Error::Io(error))] {
+            assert!(text.contains("subjectAltName"), "{text}");
+            assert!(!text.contains("sslrootcert"), "{text}");
+        }
+    }
 
     #[test]
     fn remote_server_is_verified_unless_the_url_says_otherwise() {

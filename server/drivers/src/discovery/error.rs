@@ -62,7 +62,7 @@ impl SourceError {
     }
 
     /// What to do about it.
-    pub const fn hint(&self) -> &'static str {
+    pub fn hint(&self) -> &'static str {
         match self {
             Self::NoName => {
                 "Check the name in `seeds`. It must be complete: search domains are not used."

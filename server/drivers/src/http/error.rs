@@ -78,6 +78,7 @@ impl RequestError {
     /// The reasons of [`Self::Untrusted`] that have a remedy of their own.
     pub(crate) const UNKNOWN_AUTHORITY: &'static str = "signed by an unknown authority";
     pub(crate) const OTHER_HOST_NAME: &'static str = "issued for another host name";
+    const VERSION_1: &'static str = "of X.509 version 1";
 
     /// Whether the peer may have received the request.
     #[must_use]
@@ -195,7 +196,7 @@ impl RequestError {
 
     /// What to do about it.
     #[must_use]
-    pub const fn hint(&self) -> &'static str {
+    pub fn hint(&self) -> &'static str {
         match self {
             Self::Refused => {
                 "Check that the process is running, and that address and port are correct."
@@ -212,6 +213,9 @@ impl RequestError {
                 "Check the membership on the member itself. Somebody may have tampered with it."
             }
             Self::Broken => "Check the port, the scheme (http:// or https://) and the network.",
+            Self::Untrusted(reason) if reason == Self::VERSION_1 => {
+                "Issue the certificate again, with a subjectAltName for the host."
+            }
             Self::Untrusted(_) => {
                 "Set `ca_file` to the certificate of the authority that signed it. The certificate must have the host name, or `tls_server_name`."
             }
@@ -387,6 +391,9 @@ fn from_tls_error(error: &rustls::Error) -> RequestError {
                 "not valid yet".to_owned()
             }
             Certificate::Revoked => "revoked".to_owned(),
+            Certificate::Other(_) if quorate_net::is_version_1_certificate(error) => {
+                RequestError::VERSION_1.to_owned()
+            }
             Certificate::Other(_) => {
                 "not a server certificate (self-signed, or of an unknown type)".to_owned()
             }
@@ -442,6 +449,14 @@ mod tests {
             let refusal = io::Error::other(Tls::AlertReceived(Alert::CertificateRequired));
             assert!(!was_sent(stage, refusal));
         }
+    }
+
+    #[test]
+    fn certificate_of_version_1_has_its_own_remedy() {
+        let cause = std::sync::Arc::new(io::Error::other("UnsupportedCertVersion"));
+        let refusal = rustls::CertificateError::Other(rustls::OtherError(cause));
+        let error = from_tls_error(&rustls::Error::InvalidCertificate(refusal));
+        assert!(error.hint().contains("subjectAltName"), "{error}");
     }
 
     #[test]
