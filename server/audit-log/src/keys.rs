@@ -2,6 +2,9 @@
 //!
 //! Every key in the file signs every checkpoint. A changed file is reloaded before the next
 //! signature, so that a key added or retired on the command line takes effect at once.
+//!
+//! The file also has the public keys of retired ones. The log lists them too, but whoever can write to its database
+//! can add a key there, a signature to a checkpoint, or an entry that the server then signs.
 
 use std::{
     fs::{File, OpenOptions},
@@ -12,13 +15,15 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_audit_verify::note::SigningKey;
+use quorate_audit_verify::note::{SigningKey, VerifierKey};
 use quorate_model::Secret;
 
 use crate::error::Trouble;
 
 pub const KEY_FILE: &str = "audit.key";
 const HEAD: &str = "# Private keys that sign Quorate's audit log. Keep a copy in a safe place.\n";
+/// The start of a line with a retired public key. Earlier versions skip it as a comment.
+const RETIRED: &str = "# retired ";
 
 /// Path of the key file and its content when last read.
 #[derive(Clone, Debug)]
@@ -41,6 +46,23 @@ impl KeyFile {
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
             Err(error) => Err(self.unreadable(&error.to_string())),
         }
+    }
+
+    /// The public keys of those that sign now, then the retired ones; empty if the file does not exist.
+    pub(crate) fn public_keys(&self) -> Result<Vec<VerifierKey>, Trouble> {
+        let mut keys: Vec<VerifierKey> = self
+            .read()?
+            .iter()
+            .map(|key| key.public().clone())
+            .collect();
+        if let Ok(text) = self.text() {
+            let retired = text
+                .reveal()
+                .lines()
+                .filter_map(|line| line.strip_prefix(RETIRED));
+            keys.extend(retired.filter_map(|key| VerifierKey::parse(key.trim()).ok()));
+        }
+        Ok(keys)
     }
 
     /// Opens the file only when it has changed: signing must still work when the process has no
@@ -71,10 +93,15 @@ impl KeyFile {
     }
 
     /// The content of a file with these keys.
-    pub(crate) fn content(keys: &[SigningKey]) -> Secret {
+    pub(crate) fn content(keys: &[SigningKey], retired: &[VerifierKey]) -> Secret {
         let mut text = HEAD.to_owned();
         for key in keys {
             text.push_str(&key.reveal());
+            text.push('\n');
+        }
+        for key in retired {
+            text.push_str(RETIRED);
+            text.push_str(&key.to_string());
             text.push('\n');
         }
         Secret::new(text)
@@ -83,7 +110,7 @@ impl KeyFile {
     /// Creates the first key of a log. If another process has created one in the meantime, that one
     /// is used.
     pub(crate) fn create(&self) -> Result<Vec<SigningKey>, Trouble> {
-        let made = self.write_part(&[Self::generate_first()?])?;
+        let made = self.write_part(&[Self::generate_first()?], &[])?;
         match std::fs::hard_link(&made, &self.0) {
             Err(error) if error.kind() != std::io::ErrorKind::AlreadyExists => {
                 return Err(self.unreadable(&error.to_string()));
@@ -94,9 +121,11 @@ impl KeyFile {
         self.read()
     }
 
-    /// Replaces the file with one that contains these keys.
+    /// Replaces the file with one that contains these keys. Its other keys become retired.
     pub(crate) fn write(&self, keys: &[SigningKey]) -> Result<(), Trouble> {
-        let made = self.write_part(keys)?;
+        let mut retired = self.public_keys()?;
+        retired.retain(|old| keys.iter().all(|key| key.public() != old));
+        let made = self.write_part(keys, &retired)?;
         std::fs::rename(&made, &self.0)
             .and_then(|()| {
                 self.0
@@ -106,7 +135,7 @@ impl KeyFile {
             .map_err(|error| self.unreadable(&error.to_string()))
     }
 
-    fn write_part(&self, keys: &[SigningKey]) -> Result<PathBuf, Trouble> {
+    fn write_part(&self, keys: &[SigningKey], retired: &[VerifierKey]) -> Result<PathBuf, Trouble> {
         let path = self.0.with_extension(format!("key.{}", std::process::id()));
         let _ = std::fs::remove_file(&path);
         OpenOptions::new()
@@ -115,7 +144,7 @@ impl KeyFile {
             .mode(0o600)
             .open(&path)
             .and_then(|mut file| {
-                file.write_all(Self::content(keys).reveal().as_bytes())?;
+                file.write_all(Self::content(keys, retired).reveal().as_bytes())?;
                 file.sync_all()
             })
             .map_err(|error| self.unreadable(&error.to_string()))?;

@@ -20,7 +20,7 @@ use crate::{LogError, error::Trouble, tables::checkpoints};
 pub fn generate() -> Result<(Secret, String), LogError> {
     let key = KeyFile::generate_first()?;
     let public = key.public().to_string();
-    Ok((KeyFile::content(&[key]), public))
+    Ok((KeyFile::content(&[key], &[]), public))
 }
 
 /// The public keys that currently sign, in their published form.
@@ -50,7 +50,8 @@ pub fn sign_in_directory(directory: &Path, text: &str) -> Result<String, LogErro
     Ok(SignedNote::sign(text, &keys).map_err(|_| Trouble::KeyGone)?)
 }
 
-/// The public keys of this installation: those that sign now, and those that ever signed the log.
+/// The public keys of this installation: those that sign now, and those that the log lists. Only for the server,
+/// which trusts its database in any case.
 ///
 /// # Errors
 /// `Unavailable`, `Read`.
@@ -58,15 +59,23 @@ pub async fn trusted(log: &Log) -> Result<Vec<VerifierKey>, LogError> {
     public_keys(&log.keys, &checkpoints::keys(&log.read).await?)
 }
 
-/// Like [`trusted`], for the data directory of a server that may not run. Empty if it has neither keys nor a log.
+/// The current and the retired public keys in the key file in `directory`. Empty if there is none. Commands trust
+/// only these: nobody has signed the list of keys in the log.
+///
+/// # Errors
+/// `Unavailable`.
+pub fn trusted_in(directory: &Path) -> Result<Vec<VerifierKey>, LogError> {
+    Ok(KeyFile::of(directory).public_keys()?)
+}
+
+/// Like [`trusted`], to verify the log in `directory` itself. Also check that a current key has signed it.
 ///
 /// # Errors
 /// `Unavailable`, `Read`.
-pub async fn trusted_in(directory: &Path) -> Result<Vec<VerifierKey>, LogError> {
+pub async fn listed_in(directory: &Path) -> Result<Vec<VerifierKey>, LogError> {
     let mut former = Vec::new();
     let file = directory.join(AUDIT_FILE);
     if let Some(postgres) = Postgres::of(directory)? {
-        // Snapshots must be usable while the database is down.
         let read = async { checkpoints::keys(&mut postgres.connect().await?).await };
         former = read.await.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot read the retired signing keys");

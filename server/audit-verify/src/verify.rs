@@ -19,7 +19,7 @@ use crate::{
 
 mod bundled;
 
-pub use bundled::{VerifyError, bundle, own_keys, read};
+pub use bundled::{VerifyError, bundle, bundle_without_new_keys, own_keys, read};
 
 /// Trusted data supplied by the verifier.
 #[derive(Clone, Copy, Debug, Default)]

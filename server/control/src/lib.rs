@@ -110,7 +110,7 @@ pub use quorate_audit_log::{
     retention::Retention,
     signing_keys::{
         current_in as current_signing_keys, generate as generate_signing_key,
-        trusted_in as installation_keys,
+        listed_in as listed_signing_keys, trusted_in as installation_keys,
     },
     verify_copied_entries, verify_log,
 };

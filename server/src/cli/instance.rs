@@ -151,17 +151,11 @@ impl Instance {
     }
 }
 
-/// The public keys of the installation in `data_dir`, for a command that acts as its caller. Empty if there is none.
+/// The public keys in `audit.key` in `data_dir`, for a command that acts as its caller. Empty if there is none.
 pub fn own_keys(data_dir: &Path) -> anyhow::Result<Vec<VerifierKey>> {
-    let read = || {
-        let runtime = tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()?;
-        Ok(runtime.block_on(installation_keys(data_dir))?)
-    };
     match data_dir.try_exists() {
         Ok(false) => Ok(Vec::new()),
-        _ => privileges::read_as_owner(data_dir, read),
+        _ => privileges::read_as_owner(data_dir, || Ok(installation_keys(data_dir)?)),
     }
 }
 

@@ -11,9 +11,7 @@ use std::{
 use anyhow::{Context as _, bail};
 use clap::Args;
 use quorate_audit_verify::note::VerifierKey;
-use quorate_control::{
-    Restore, RestoreOptions, StorageSettings, current_signing_keys, installation_keys,
-};
+use quorate_control::{Restore, RestoreOptions, StorageSettings, installation_keys};
 use quorate_ctl::{
     Exit,
     audit_verify::{public_keys, refuse_without_key},
@@ -73,7 +71,7 @@ impl RestoreArgs {
                 .iter()
                 .any(|cluster| cluster.registration.policy.is_some())
         });
-        let keys = self.trusted_keys(&installation.data_dir).await?;
+        let keys = self.trusted_keys(&installation.data_dir)?;
         if keys.as_ref().is_some_and(Vec::is_empty) {
             return Ok(refuse_without_key(NOT_RESTORED));
         }
@@ -125,7 +123,7 @@ impl RestoreArgs {
     }
 
     /// `None` if the user does without a key.
-    async fn trusted_keys(&self, data_dir: &Path) -> anyhow::Result<Option<Vec<VerifierKey>>> {
+    fn trusted_keys(&self, data_dir: &Path) -> anyhow::Result<Option<Vec<VerifierKey>>> {
         if self.no_key {
             return Ok(None);
         }
@@ -133,10 +131,7 @@ impl RestoreArgs {
             let keys = privileges::as_caller(|| Ok(public_keys(&self.keys)))??;
             return Ok(Some(keys));
         }
-        // A damaged log is a reason for a restore. Then only its retired keys are unknown.
-        let keys = installation_keys(data_dir).await;
-        let keys = keys.or_else(|_| current_signing_keys(data_dir));
-        Ok(Some(keys.unwrap_or_default()))
+        Ok(Some(installation_keys(data_dir).unwrap_or_default()))
     }
 
     async fn download(

@@ -1,7 +1,7 @@
 //! `quorate audit verify` for a data directory. `quorate_ctl` verifies exported files.
 
 use quorate_audit_verify::verify::TrustedInputs;
-use quorate_control::{ControlError, DataVersion, current_signing_keys, installation_keys};
+use quorate_control::{ControlError, DataVersion, current_signing_keys, listed_signing_keys};
 use quorate_ctl::{
     Exit,
     audit_verify::{VerifyAuditArgs, print_report, refuse_without_key},
@@ -30,7 +30,7 @@ async fn check_directory(arguments: &VerifyAuditArgs) -> anyhow::Result<Exit> {
         .then(|| current_signing_keys(&arguments.what));
     let current = current.and_then(Result::ok).unwrap_or_default();
     if !current.is_empty() {
-        let own = installation_keys(&arguments.what).await;
+        let own = listed_signing_keys(&arguments.what).await;
         keys = own.map_err(ControlError::from)?;
     }
     let known = TrustedInputs {

@@ -3,12 +3,16 @@
 use std::{fs, process::Command};
 
 use quorate::configuration::Configuration;
+use quorate_test_base::stored::Part;
 use quorate_test_console::object_storage::store_snapshot;
 
 use super::Elsewhere;
 use crate::program::Site;
 
 const NO_TRUSTED_KEY: i32 = 9;
+const SAVE_ALL: &str = "quorate audit export --out log.tar\n\
+                        quorate backup --out file\n\
+                        quorate audit key list > keys.txt";
 
 /// Changes one byte of the report, and keeps all else.
 const ALTER_REPORT: &str = r#"
@@ -74,6 +78,52 @@ fn export_is_proved_only_with_a_trusted_key() {
         let printed = elsewhere.expect(code, machine, &verify);
         assert_eq!(printed.contains("proved"), is_proved, "{verify}: {printed}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn key_that_is_only_in_the_database_is_not_trusted() {
+    let elsewhere = Elsewhere::new();
+    let [site, stranger] = [""; 2].map(Site::new);
+    for site in [&site, &stranger] {
+        elsewhere.token(site, "old");
+        elsewhere.expect(0, site, "quorate audit checkpoint");
+    }
+    elsewhere.expect(0, &stranger, SAVE_ALL);
+    let key = fs::read_to_string(elsewhere.path("keys.txt")).unwrap();
+    let key = key.trim();
+    let insert = format!("INSERT INTO keys (number, id, key) VALUES (99, 'added', '{key}')");
+    Part::AuditLog.execute(&site.data(), &insert).await;
+
+    let printed = elsewhere.expect(1, &site, "quorate audit verify log.tar");
+    assert!(printed.contains("needs --key"), "{printed}");
+    elsewhere.expect(NO_TRUSTED_KEY, &site, "quorate restore file");
+}
+
+#[test]
+fn key_file_vouches_for_its_retired_keys_and_for_no_others() {
+    let elsewhere = Elsewhere::new();
+    let site = Site::new("");
+    elsewhere.token(&site, "old");
+    elsewhere.expect(0, &site, SAVE_ALL);
+    let key_file = site.data().join("audit.key");
+    let first_key = fs::read(&key_file).unwrap();
+    let rotate = "quorate audit key add\n\
+                  quorate audit key retire \"$(cat keys.txt)\"\n\
+                  quorate audit key add\n\
+                  quorate audit export --out new.tar";
+    elsewhere.expect(0, &site, rotate);
+    for command in [
+        "audit verify log.tar",
+        "audit verify new.tar",
+        "restore file",
+    ] {
+        let printed = elsewhere.expect(0, &site, &format!("quorate {command}"));
+        assert!(printed.contains("proved"), "{command}: {printed}");
+    }
+
+    // A signature next to that of a trusted key could be anybody's.
+    fs::write(&key_file, first_key).unwrap();
+    elsewhere.expect(1, &site, "quorate audit verify new.tar");
 }
 
 #[test]
