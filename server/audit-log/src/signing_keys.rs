@@ -1,6 +1,6 @@
 //! Rotation of the signing keys: add a key, retire the old one, or replace a lost one.
 //!
-//! While two keys sign, each checkpoint links the new key to the old one. A lost key cannot vouch
+//! The old key signs the entry that names the new one. A lost key cannot vouch
 //! for its successor; verification reports that.
 
 use std::path::Path;

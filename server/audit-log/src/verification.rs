@@ -90,7 +90,7 @@ pub async fn verify_connected_log(
     if notes.is_empty() {
         report.fault("this log was never signed");
     }
-    let trust = Trust::establish(known.keys, &own, &notes, &mut report);
+    let mut trust = Trust::establish(known.keys, &own, &notes, &mut report);
     let mut walk = LogVerifier::new(report);
     let signed = expect_stored(connection, &mut walk).await?;
     walk.expect_outside(&trust, known.outside);
@@ -99,6 +99,7 @@ pub async fn verify_connected_log(
     let removed = walk_removed(connection, &mut walk).await?;
     walk_entries(connection, &mut walk).await?;
     let mut report = walk.finish();
+    trust.conclude(&notes, &mut report);
     if removed > 0 && report.removed.is_none() {
         report.fault(format!(
             "entries 1 to {removed} are missing, and no entry records their deletion"

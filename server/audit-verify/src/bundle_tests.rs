@@ -259,9 +259,35 @@ fn finds_outcome_without_its_intent() {
     );
 }
 
+/// Forty entries, of which the one at `seq` adds the second key.
+fn with_new_key(seq: usize) -> Vec<Vec<u8>> {
+    let mut whole = entries(40);
+    whole[seq - 1] = format!(
+        r#"{{"seq":{seq},"time":"2026-11-21T14:00:{seq}.000Z","kind":"access","action":"audit_key_added","sent":{{"key":"{}"}}}}"#,
+        public(2)
+    )
+    .into_bytes();
+    whole
+}
+
+#[test]
+fn signature_next_to_a_trusted_one_confirms_no_key() {
+    // The first 25 entries and their signature are genuine.
+    for forged in [entries(40), with_new_key(27)] {
+        let both = checkpoint(&forged[..25]).sign(&[key(1), key(2)]).unwrap();
+        let own = [public(1), public(2)];
+        let bytes = bundle_with(&forged, |_| true, &[both], &own, &[key(2)]);
+        fails(&bytes, &[], "none of the given keys");
+    }
+    let both = checkpoint(&entries(25)).sign(&[key(1), key(2)]).unwrap();
+    let own = [public(1), public(2)];
+    let rewritten = bundle_with(&with_new_key(24), |_| true, &[both], &own, &[key(2)]);
+    fails(&rewritten, &[], "does not match");
+}
+
 #[test]
 fn accepts_new_key_signed_by_old_key() {
-    let whole = entries(40);
+    let whole = with_new_key(24);
     let both = checkpoint(&whole[..25]).sign(&[key(1), key(2)]).unwrap();
     let own = [public(1), public(2)];
     let bytes = bundle_with(&whole, |_| true, &[both], &own, &[key(2)]);
@@ -347,14 +373,15 @@ fn remaining_entries_verify_after_retention_removes_others() {
 }
 
 #[test]
-fn partial_bundle_verifies_after_key_replacement() {
-    let whole = entries(40);
+fn partial_bundle_needs_the_new_key_or_its_entry() {
+    let whole = with_new_key(24);
     let both = checkpoint(&whole[..25]).sign(&[key(1), key(2)]).unwrap();
     let own = [public(1), public(2)];
-    for shown in [|seq| seq == 3, |seq| seq > 30, |_| false] {
+    for shown in [|seq| seq == 3, |seq| seq == 24, |seq| seq > 30, |_| false] {
         let bytes = bundle_with(&whole, shown, std::slice::from_ref(&both), &own, &[key(2)]);
-        let report = verify(&bytes, &[public(1)], &[]).unwrap();
+        let report = verify(&bytes, &[public(2)], &[]).unwrap();
         assert!(report.holds(), "{report}");
+        assert_eq!(holds(&bytes), shown(24));
     }
 }
 

@@ -1,5 +1,7 @@
 //! The result of a verification as text.
 
+use std::collections::BTreeMap;
+
 use crate::tree::Hash;
 
 /// Maximum number of listed faults and notes; the rest is only counted.
@@ -64,6 +66,8 @@ pub struct Report {
     pub continued_to: Option<u64>,
     pub first_time: Option<String>,
     pub last_time: Option<String>,
+    /// For each public key that may be a successor, the entry that has added it.
+    pub(crate) added_at: BTreeMap<String, Option<u64>>,
     successions: Vec<(String, u64)>,
     outside: Vec<u64>,
     faults: Vec<String>,

@@ -1,4 +1,7 @@
 //! Determines the trusted keys: supplied ones, and their successors.
+//!
+//! Anybody can add a signature to a genuine checkpoint. So a new key is trusted only if an entry names it, and a
+//! trusted key has signed a checkpoint that covers this entry.
 
 use crate::{
     checkpoint::Signed,
@@ -9,13 +12,15 @@ use crate::{
 /// The trusted keys.
 pub struct Trust {
     keys: Vec<VerifierKey>,
+    /// Also the keys that have signed together with those. That is enough for external copies, which the caller
+    /// has supplied, and which the log must match in addition.
+    co_signers: Vec<VerifierKey>,
     pub(crate) origin: String,
 }
 
 impl Trust {
     /// Trusts the `supplied` keys. Without any, the log's `own` keys vouch for themselves, and the report notes
-    /// it. A new key is trusted if it signed a checkpoint together with an already trusted key. The newest of
-    /// `notes` must be signed by a trusted key.
+    /// it. The report holds only after [`Self::conclude`].
     #[must_use]
     pub fn establish(
         supplied: &[VerifierKey],
@@ -28,48 +33,75 @@ impl Trust {
             .last()
             .map(|newest| newest.checkpoint.origin.clone())
             .unwrap_or_default();
-        let mut keys: Vec<VerifierKey> = match supplied {
+        let keys: Vec<VerifierKey> = match supplied {
             [] => own.to_vec(),
             supplied => supplied.to_vec(),
         };
+        let mut co_signers = keys.clone();
         for signed in notes {
             if signed.checkpoint.origin != origin {
                 report.fault("the checkpoints belong to different logs");
             }
-            if signed.note.signers(&keys).is_err() {
+            if signed.note.signers(&co_signers).is_err() {
                 continue;
             }
             for next in signed.note.signers(own).unwrap_or_default() {
-                if !keys.contains(next) && next.key().name == origin {
-                    report.record_succession(next.key().to_string(), signed.checkpoint.size);
-                    keys.push(next.clone());
+                if !co_signers.contains(next) && next.key().name == origin {
+                    report.added_at.insert(next.to_string(), None);
+                    co_signers.push(next.clone());
                 }
             }
         }
-        let trust = Self { keys, origin };
+        Self {
+            keys,
+            co_signers,
+            origin,
+        }
+    }
+
+    /// Trusts the successors, and requires a trusted signature of the newest of `notes`. Call it when the entries
+    /// have been checked against all of them.
+    pub fn conclude(&mut self, notes: &[Signed], report: &mut Report) {
+        for signed in notes {
+            if signed.note.signers(&self.keys).is_err() {
+                continue;
+            }
+            let size = signed.checkpoint.size;
+            for next in &self.co_signers {
+                let added_at = report.added_at.get(&next.to_string()).copied().flatten();
+                if added_at.is_some_and(|seq| seq <= size) && !self.keys.contains(next) {
+                    report.record_succession(next.key().to_string(), size);
+                    self.keys.push(next.clone());
+                }
+            }
+        }
         if let Some(newest) = notes.last() {
-            trust.require_signature(&newest.note, "the newest checkpoint", report);
-            let signers = newest.note.signers(&trust.keys).unwrap_or_default();
+            self.require_signature(&newest.note, "the newest checkpoint", report);
+            let signers = newest.note.signers(&self.keys).unwrap_or_default();
             report.signers = signers.iter().map(|key| key.key().to_string()).collect();
         }
-        trust
     }
 
     /// Adds a fault unless a trusted key with the log's name signed `note`.
     pub fn require_signature(&self, note: &SignedNote, what: &str, report: &mut Report) {
-        if let Some(why) = self.untrusted_reason(note) {
+        if let Some(why) = self.reason_against(note, &self.keys) {
             report.fault(format!("{what} is not trusted: {why}"));
         }
     }
 
-    pub(crate) fn untrusted_reason(&self, note: &SignedNote) -> Option<String> {
+    /// Why the checkpoint of an external copy does not count.
+    pub(crate) fn reason_against_copy(&self, note: &SignedNote) -> Option<String> {
+        self.reason_against(note, &self.co_signers)
+    }
+
+    fn reason_against(&self, note: &SignedNote, keys: &[VerifierKey]) -> Option<String> {
         let named = || {
             note.named()
                 .map(ToString::to_string)
                 .collect::<Vec<_>>()
                 .join(", ")
         };
-        match note.signers(&self.keys) {
+        match note.signers(keys) {
             Ok(signers) if signers.iter().any(|key| key.key().name == self.origin) => None,
             Ok(_) => Some(format!(
                 "its key does not belong to the log {}",

@@ -19,7 +19,7 @@ use crate::{
 
 mod bundled;
 
-pub use bundled::{VerifyError, bundle, bundle_without_new_keys, own_keys, read};
+pub use bundled::{VerifyError, bundle, own_keys, read};
 
 /// Trusted data supplied by the verifier.
 #[derive(Clone, Copy, Debug, Default)]
@@ -106,7 +106,7 @@ impl LogVerifier {
                     "the external copy for entry {size} belongs to another log: {}",
                     signed.checkpoint.origin
                 ));
-            } else if let Some(why) = trust.untrusted_reason(&signed.note) {
+            } else if let Some(why) = trust.reason_against_copy(&signed.note) {
                 self.report.fault(format!(
                     "the external copy for entry {size} is not trusted: {why}"
                 ));
@@ -142,10 +142,14 @@ impl LogVerifier {
                     self.removed(seq, head.time, bytes);
                 }
                 // A rejected attempt has the same action.
-                if head.action == AuditAction::AuditAcknowledged.as_str()
-                    && head.kind == EntryKind::Access
-                {
+                let is_done = |action: AuditAction| {
+                    head.action == action.as_str() && head.kind == EntryKind::Access
+                };
+                if is_done(AuditAction::AuditAcknowledged) {
                     self.acknowledged(seq, bytes);
+                }
+                if is_done(AuditAction::AuditKeyAdded) {
+                    self.key_added(seq, bytes);
                 }
             }
             Err(_) => self.report.fault(format!("entry {seq} cannot be read")),
@@ -212,6 +216,15 @@ impl LogVerifier {
             Err(_) => self.report.fault(format!(
                 "entry {seq} acknowledges a problem but does not name it"
             )),
+        }
+    }
+
+    /// The entry for the first key of a log names none.
+    fn key_added(&mut self, seq: u64, bytes: &[u8]) {
+        if let Ok(KeyAdded { sent }) = serde_json::from_slice(bytes)
+            && let Some(added_at) = self.report.added_at.get_mut(&sent.key)
+        {
+            added_at.get_or_insert(seq);
         }
     }
 
@@ -410,6 +423,17 @@ struct Removal<'a> {
 struct Range<'a> {
     upto: u64,
     root: &'a str,
+}
+
+/// Data of `audit_key_added`.
+#[derive(Deserialize)]
+struct KeyAdded {
+    sent: PublicKey,
+}
+
+#[derive(Deserialize)]
+struct PublicKey {
+    key: String,
 }
 
 /// Data of `audit_acknowledged`; without a gap if the log itself matched its signatures.

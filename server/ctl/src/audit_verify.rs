@@ -24,8 +24,6 @@ use rawzip::{FileReader, RECOMMENDED_BUFFER_SIZE, ZipArchive, ZipArchiveEntryWay
 
 use crate::{exit::Exit, output};
 
-const DEFAULT_KEYS: &str = "without --key, only the keys in audit.key are trusted. A lost key, or one that version 0.1.0 has retired, needs --key";
-
 #[derive(Debug, Args)]
 pub struct VerifyAuditArgs {
     /// A bundle, a ZIP file with a report, a .tlog-proof, a .manifest, or a data directory
@@ -96,10 +94,6 @@ impl VerifyAuditArgs {
         if keys.is_empty() && !self.no_key {
             return Ok(refuse_without_key("nothing was verified"));
         }
-        if self.lacks_key() {
-            // Not after a failure: readers go by the last line.
-            output::print_error(format!("quorate: {DEFAULT_KEYS}"));
-        }
         let mut beginning = [0; 64];
         let read = file.read(&mut beginning)?;
         let beginning = beginning.get(..read).unwrap_or_default();
@@ -108,10 +102,10 @@ impl VerifyAuditArgs {
             Some("manifest") => self.manifest(&keys),
             Some("tlog-proof") => self.proof(&keys),
             Some("zip") => verify_zip(&file, known),
-            Some("tar") => Ok(self.bundle(file, known)),
+            Some("tar") => Ok(bundle(file, known)),
             _ if tlog_proof::is_one(beginning) => self.proof(&keys),
             _ if is_zip(beginning) => verify_zip(&file, known),
-            _ => Ok(self.bundle(file, known)),
+            _ => Ok(bundle(file, known)),
         }
     }
 
@@ -161,18 +155,12 @@ impl VerifyAuditArgs {
             Err(why) => not_proved(why),
         })
     }
+}
 
-    fn bundle(&self, file: File, known: TrustedInputs<'_>) -> Exit {
-        // The installation's key file has every new key itself.
-        let verified = if self.lacks_key() {
-            verify::bundle_without_new_keys(file, known)
-        } else {
-            verify::bundle(file, known)
-        };
-        match verified {
-            Ok(report) => print_report(&report),
-            Err(error) => not_proved(error),
-        }
+fn bundle(file: File, known: TrustedInputs<'_>) -> Exit {
+    match verify::bundle(file, known) {
+        Ok(report) => print_report(&report),
+        Err(error) => not_proved(error),
     }
 }
 
@@ -230,7 +218,6 @@ pub fn refuse_without_key(outcome: &str) -> Exit {
     output::print_failure(&format!(
         "{outcome}: without a trusted key, anybody may have signed it"
     ));
-    output::print_error(format!("quorate: {DEFAULT_KEYS}"));
     output::print_error(
         "quorate: add --key FILE, with the output of `quorate audit key list` on the installation that wrote it. If that key is lost, and you trust the source, add --no-key",
     );

@@ -113,26 +113,9 @@ pub fn read<R: Read + Seek, W: io::Write>(
 ///
 /// # Errors
 /// If the file is not a bundle at all. Every other problem is a fault in the report.
-pub fn bundle<R: Read + Seek>(file: R, trusted: TrustedInputs<'_>) -> Result<Report, VerifyError> {
-    verify_bundle(file, trusted, true)
-}
-
-/// Like [`bundle`], for a caller that has all keys of the log. Anybody can add a signature to a genuine checkpoint,
-/// so this trusts no key for having signed together with a trusted one.
-///
-/// # Errors
-/// Those of [`bundle`].
-pub fn bundle_without_new_keys<R: Read + Seek>(
-    file: R,
-    trusted: TrustedInputs<'_>,
-) -> Result<Report, VerifyError> {
-    verify_bundle(file, trusted, false)
-}
-
-fn verify_bundle<R: Read + Seek>(
+pub fn bundle<R: Read + Seek>(
     mut file: R,
     trusted: TrustedInputs<'_>,
-    accepts_new_keys: bool,
 ) -> Result<Report, VerifyError> {
     let members = Members::find(&mut file)?;
     let mut small = |name: &'static str| members.text(&mut file, name);
@@ -151,9 +134,7 @@ fn verify_bundle<R: Read + Seek>(
 
     let mut report = Report::new("bundle", &newest.checkpoint.origin);
     report.filter = Some(manifest.filter.clone()).filter(|filter| filter != "{}");
-    let candidates: &[VerifierKey] = if accepts_new_keys { &own } else { &[] };
-    let trust = Trust::establish(trusted.keys, candidates, &notes, &mut report);
-    trust.require_signature(&manifest_note, "the manifest", &mut report);
+    let mut trust = Trust::establish(trusted.keys, &own, &notes, &mut report);
     // Nobody may add signature lines to a note unnoticed.
     if !manifest_note
         .named()
@@ -194,6 +175,8 @@ fn verify_bundle<R: Read + Seek>(
         &mut walk,
     )?;
     let mut report = walk.finish();
+    trust.conclude(&notes, &mut report);
+    trust.require_signature(&manifest_note, "the manifest", &mut report);
     if report.size != checkpoint.size {
         report.fault(format!(
             "the entries end at {}, but the checkpoint is at {}",
