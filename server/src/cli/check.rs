@@ -17,7 +17,7 @@ use quorate_control::{
     tokens_of_absent_owners, unreadable_work, unusual_join_rules,
 };
 use quorate_ctl::{Exit, output};
-use quorate_domain::text::snapshots_unencrypted;
+use quorate_domain::{approval, text::snapshots_unencrypted};
 use quorate_model::{
     Capability, ClusterReadiness, IssueCode, ReadinessCode, ReadinessState, Timestamp, Verb,
     capability::keeps_snapshots,
@@ -257,6 +257,7 @@ async fn check(configuration: &Configuration, is_in_unit: bool) -> anyhow::Resul
         ));
         if diagnosis.is_transfer_required {
             own.extend(step_up_line(configuration, cluster.name()));
+            own.extend(approval_line(configuration, cluster));
         }
         // A problem comes first, and would be repeated as the cause.
         let has_problem = own.iter().any(|line| line.result == CheckMark::Failure);
@@ -351,6 +352,24 @@ fn step_up_line(configuration: &Configuration, cluster: &str) -> Option<CheckLin
     let line = CheckLine::new(CheckMark::Warning, cluster, text).with_code("step-up");
     Some(line.with_hint(Some(
         "Transfer leadership before such a maintenance, or remove \"transfer\" from `identity.step_up.actions`.",
+    )))
+}
+
+/// For a cluster whose leader may stop only after a transfer. Nobody approves it in an unattended run.
+fn approval_line(configuration: &Configuration, cluster: &ConfiguredCluster) -> Option<CheckLine> {
+    let own = &cluster.registration;
+    approval::demand(
+        &configuration.approvals.rules,
+        &own.name,
+        &own.tags,
+        Verb::Transfer,
+    )
+    .filter(|_| !configuration.read_only)?;
+    let text =
+        "A transfer needs an approval, so the maintenance of the leader waits for an approver.";
+    let line = CheckLine::new(CheckMark::Warning, cluster.name(), text).with_code("approvals");
+    Some(line.with_hint(Some(
+        "For unattended maintenance, remove \"transfer\" from `actions` in [[approvals]].",
     )))
 }
 

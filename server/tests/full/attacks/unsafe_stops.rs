@@ -48,6 +48,8 @@ async fn maintenance_of_the_leader_requests_a_transfer_that_needs_approval() {
     let policy = "[[approvals]]\nactions = [\"transfer\"]";
     let mut program = serve_openbao(&cluster, &cluster.operator, policy).await;
     let leader = cluster.leader().await.unwrap();
+    let (_, checked) = program.check().await;
+    assert!(checked.contains("waits for an approver"), "{checked}");
     program.token = program.create_token("patches", "maintainer").await;
     let refusal = request_stop(&program, &leader, json!({}))
         .await
