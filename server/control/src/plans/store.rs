@@ -81,6 +81,12 @@ impl WorkTable {
         saved
     }
 
+    pub(super) async fn delete(&self, id: &str) -> Result<()> {
+        let sql = format!("DELETE FROM {} WHERE id = ?", self.list.table);
+        let delete = query(AssertSqlSafe(sql)).bind(id);
+        self.database.execute("deleting a request", delete).await
+    }
+
     /// Saves the plan and its key in one transaction.
     pub(super) async fn save_plan(
         &self,

@@ -200,6 +200,26 @@ async fn only_a_transfer_goes_on_if_the_lock_cannot_be_written() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn server_that_is_killed_before_it_has_recorded_a_grant_knows_its_lock() {
+    let cluster = start_openbao(3).await;
+    let mut program = serve_openbao(&cluster, &cluster.operator, "").await;
+    let member = &followers(&healthy(&program).await)[0];
+    let leader = cluster.leader().await.unwrap();
+    // After it has taken the lock, Quorate waits half a second.
+    let is_locked = wait::until("the lock", wait::seconds(30).every_ms(10), async || {
+        let lock = cluster.get(&leader, "identity/entity/name/quorate-lock");
+        lock.await.0 == 200
+    });
+    tokio::select! {
+        ended = request_stop(&program, member, json!({})) => panic!("too late: {ended:?}"),
+        () = is_locked => {}
+    }
+    program.restart().await;
+    healthy(&program).await;
+    request_stop(&program, member, json!({})).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn grant_of_a_killed_server_stays_until_unblock() {
     let on = async |kind| {
         let cluster = Real::start(kind, 3).await;

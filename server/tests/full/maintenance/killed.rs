@@ -1,5 +1,7 @@
 //! Kills Quorate at random moments of plans that replace and restart the members of a real etcd cluster.
 
+use std::time::{Duration, Instant};
+
 use quorate_model::audit::{Entry, EntryKind};
 use quorate_test_base::{process, process::succeed, wait};
 use quorate_test_console::program::Program;
@@ -15,6 +17,8 @@ use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 use serde_json::{Value, json};
 
 use super::{Caller, QUORATE, sleep_ms};
+
+const LONGEST_STEP: Duration = Duration::from_secs(150);
 
 #[derive(Debug, Default)]
 struct Figures {
@@ -128,11 +132,16 @@ impl KillTest {
         let term = self.term().await;
         let mut run = self.submit(goal, kills).await;
         let mut counted_at = None;
+        let mut progress = (0, Instant::now());
         loop {
             let plan = self.admin.get(&run.path).await;
             let steps = plan["steps"].as_array().unwrap();
             let at = steps.iter().position(|step| step["state"] != "done");
             let at = at.unwrap_or(steps.len() - 1);
+            if progress.0 != at {
+                progress = (at, Instant::now());
+            }
+            assert!(progress.1.elapsed() < LONGEST_STEP, "it is stuck: {plan:#}");
             match plan["state"].as_str().unwrap() {
                 "succeeded" => break,
                 "paused" => self.resume(&mut run, &steps[at]).await,

@@ -111,6 +111,13 @@ impl Maintenances {
                 entry.maintenance.title.clone_from(&maintenance.title);
             });
         }
+        // The lock names this maintenance. After a kill, only its row tells the next process that the lock is its own.
+        if let Some(reserved) = self
+            .current(&maintenance.id)
+            .filter(|open| !open.is_granted())
+        {
+            self.update(reserved, requester, None).await?;
+        }
         let claim = |monitor| self.monitor.claim_lock(monitor, &maintenance.id);
         let claims: Vec<LockClaim> = monitors.iter().map(claim).collect();
         let held = join_all(claims.iter().map(LockClaim::hold)).await;

@@ -169,12 +169,20 @@ impl Maintenances {
             };
             match (&admitted, is_first) {
                 (Ok(()), true) => drop(self.core.loops.spawn(self.clone().watch(id.clone()))),
-                (Err(_), true) => self.edit(&id, |entry| {
-                    entry.maintenance.ended_at = Some(self.core.now())
-                }),
+                (Err(_), true) => self.discard(&id).await,
                 (_, false) => {}
             }
             return admitted.map(|()| id);
+        }
+    }
+
+    /// A refused request is only in the audit log. A row that stays ends at the next start.
+    async fn discard(&self, id: &str) {
+        self.edit(id, |entry| {
+            entry.maintenance.ended_at = Some(self.core.now())
+        });
+        if let Err(error) = self.table.delete(id).await {
+            tracing::warn!(%error, maintenance = id, "cannot delete a refused request");
         }
     }
 
