@@ -81,9 +81,8 @@ impl WorkTable {
         saved
     }
 
-    pub(super) async fn delete(&self, id: &str) -> Result<()> {
-        let sql = format!("DELETE FROM {} WHERE id = ?", self.list.table);
-        let delete = query(AssertSqlSafe(sql)).bind(id);
+    pub(super) async fn delete_maintenance(&self, id: &str) -> Result<()> {
+        let delete = query("DELETE FROM maintenance WHERE id = ?").bind(id);
         self.database.execute("deleting a request", delete).await
     }
 

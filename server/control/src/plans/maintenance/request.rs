@@ -181,7 +181,7 @@ impl Maintenances {
         self.edit(id, |entry| {
             entry.maintenance.ended_at = Some(self.core.now())
         });
-        if let Err(error) = self.table.delete(id).await {
+        if let Err(error) = self.table.delete_maintenance(id).await {
             tracing::warn!(%error, maintenance = id, "cannot delete a refused request");
         }
     }
