@@ -23,6 +23,8 @@ use crate::base::new_id;
 const RENEW_EVERY: Duration = Duration::from_secs(LOCK_TTL.as_secs() / 3);
 /// While somebody may wait for the lock of another Quorate.
 const WATCH_EVERY: Duration = Duration::from_secs(1);
+/// A free lock, while somebody views the cluster. OpenBao logs two lines for each reading.
+const VIEWED_EVERY: Duration = Duration::from_secs(15);
 const FIRST_RETRY: Duration = Duration::from_millis(200);
 /// How long a change or a grant tries again, for example after an election.
 const TAKE_WITHIN: Duration = Duration::from_secs(5);
@@ -55,6 +57,10 @@ pub(crate) struct ClusterLock {
     /// Held from a read until the write that is based on it.
     written_at: tokio::sync::Mutex<Option<Instant>>,
     read_at: Mutex<Option<Instant>>,
+    /// When the last reading began, whatever its result.
+    tried_at: Mutex<Option<Instant>>,
+    /// The credential may not read the lock, or the backend has none. Only work and previews try again.
+    is_unreadable: AtomicBool,
     /// The last write was denied, which no read shows.
     is_write_denied: AtomicBool,
     needs_update: Notify,
@@ -71,6 +77,14 @@ impl ClusterLock {
 
     pub(super) fn request_update(&self) {
         self.needs_update.notify_one();
+    }
+
+    /// Whether to look for the lock of another Quorate after a poll. Its grant may explain why the cluster
+    /// `has_worsened`.
+    pub(super) fn is_reading_due(&self, is_viewed: bool, has_worsened: bool) -> bool {
+        let tried_at = *self.tried_at.lock();
+        let is_old = tried_at.is_none_or(|at| at.elapsed() >= VIEWED_EVERY);
+        !self.is_unreadable.load(Ordering::Relaxed) && (has_worsened || (is_viewed && is_old))
     }
 }
 
@@ -215,15 +229,18 @@ impl Monitor {
 
     /// Also returns whether another Quorate holds it.
     async fn read_lock(&self, cluster: &ClusterMonitor) -> Result<(LockReading, bool), LockError> {
-        let reading = cluster
-            .client
-            .read_lock()
-            .await
-            .inspect_err(|error| match error {
-                LockError::Denied => cluster.set_lock_state(LockState::Denied),
-                LockError::Unavailable => cluster.set_lock_state(LockState::Available),
-                LockError::Failed(_) => {}
-            })?;
+        *cluster.lock.tried_at.lock() = Some(Instant::now());
+        let reading = cluster.client.read_lock().await;
+        let is_unreadable = matches!(reading, Err(LockError::Denied | LockError::Unavailable));
+        cluster
+            .lock
+            .is_unreadable
+            .store(is_unreadable, Ordering::Relaxed);
+        let reading = reading.inspect_err(|error| match error {
+            LockError::Denied => cluster.set_lock_state(LockState::Denied),
+            LockError::Unavailable => cluster.set_lock_state(LockState::Available),
+            LockError::Failed(_) => {}
+        })?;
         let mut state = cluster.lock.state_if_free();
         if let Some(record) = &reading.record
             && !self.is_own_lock(cluster, record).await?
@@ -275,5 +292,22 @@ impl Monitor {
             members,
             is_grant,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn free_lock_is_read_only_for_viewers_and_after_trouble() {
+        let lock = ClusterLock::default();
+        assert!(!lock.is_reading_due(false, false));
+        assert!(lock.is_reading_due(true, false));
+        *lock.tried_at.lock() = Some(Instant::now());
+        assert!(!lock.is_reading_due(true, false));
+        assert!(lock.is_reading_due(false, true));
+        lock.is_unreadable.store(true, Ordering::Relaxed);
+        assert!(!lock.is_reading_due(true, true));
     }
 }

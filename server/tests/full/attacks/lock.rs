@@ -362,3 +362,20 @@ async fn token_without_the_lock_makes_changes_and_readiness_has_the_step() {
         .await;
     assert_eq!(entity["data"]["metadata"]["members"], *member);
 }
+
+fn is_reserved_by_other(view: &Value) -> bool {
+    issue(view, "reserved-by-other").is_some()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn viewer_sees_the_grant_of_another_server_without_a_preview() {
+    let cluster = Real::start(Kind::Etcd, 3).await;
+    let (first, second) = tokio::join!(cluster.serve(""), cluster.serve(""));
+    healthy(&second).await;
+    let members = followers(&healthy(&first).await);
+    request_stop(&first, &members[0], json!({})).await.unwrap();
+    wait::until("it sees the grant", 40, async || {
+        is_reserved_by_other(&read(&second, "/clusters/real").await)
+    })
+    .await;
+}

@@ -202,6 +202,13 @@ async fn poll(
         if !follow_up(monitor, &observation, is_discovering) {
             monitor.compare_identity(&service.identities, &observation, began_at, now);
             let result = apply_observation(service, monitor, observation, now);
+            let has_worsened = monitor.schedule.lock().worsens_with(&result);
+            if monitor
+                .lock
+                .is_reading_due(monitor.is_viewed(), has_worsened)
+            {
+                monitor.lock.request_update();
+            }
             monitor.schedule.lock().record(began, depth, result);
             monitor.last_poll.send_replace(Some(began));
         }

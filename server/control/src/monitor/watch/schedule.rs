@@ -160,6 +160,14 @@ impl PollSchedule {
         }
     }
 
+    /// Whether the cluster has ceased to be healthy with `next`, or a member has ceased to respond.
+    pub(crate) fn worsens_with(&self, next: &PollResult) -> bool {
+        self.result.as_ref().is_some_and(|last| {
+            (last.verdict == Verdict::Ok && next.verdict != Verdict::Ok)
+                || !last.answering.is_subset(&next.answering)
+        })
+    }
+
     /// Records a poll that `began` with this `depth`.
     pub(crate) fn record(&mut self, began: Instant, depth: Depth, result: PollResult) {
         if depth >= Depth::Evidence {
