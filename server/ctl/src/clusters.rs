@@ -2,6 +2,7 @@
 
 use std::{
     collections::BTreeMap,
+    io::IsTerminal as _,
     time::{Duration, Instant},
 };
 
@@ -9,7 +10,9 @@ use clap::Args;
 use quorate_api::{
     ClusterResponse, ListClustersQuery, ListGroupsQuery, PageSize, ReasonRequest,
     client::{ApiClient, ClientError, Received},
-    endpoints::{GetCluster, GetGroup, ListClusters, ListGroups, ListHosts, UnblockCluster},
+    endpoints::{
+        GetCluster, GetGroup, GetReadiness, ListClusters, ListGroups, ListHosts, UnblockCluster,
+    },
 };
 use quorate_clock::TimeSpan;
 use quorate_domain::text;
@@ -17,10 +20,11 @@ use quorate_model::{Class, HostSummary, HostView, IssueCode, MemberState, Member
 use serde_json::json;
 
 use crate::{
-    change::{self, ImmediateArgs},
+    change,
     error::CtlError,
     exit::Exit,
     output::{self, TerminalLine, cell, style},
+    preview::confirmed,
     show::{ReadArgs, comma_separated, print_next_steps, row},
     wait::Waiter,
 };
@@ -356,6 +360,9 @@ fn obstacle(cluster: &ClusterResponse) -> Option<String> {
     (!late.is_empty()).then(|| format!("waiting for {}", late.join(", ")))
 }
 
+const NOT_BLOCKED: &str = "Nothing blocks the cluster.";
+const UNBLOCK_RISK: &str = "Unblocking removes the grant of the other Quorate. If that Quorate still runs, two members may be allowed to stop at the same time, which can cost the quorum.";
+
 #[derive(Debug, Args)]
 pub struct UnblockArgs {
     /// Name of the cluster
@@ -366,8 +373,12 @@ pub struct UnblockArgs {
     /// Show what blocks the cluster, and change nothing
     #[arg(long)]
     dry_run: bool,
-    #[command(flatten)]
-    _immediate: ImmediateArgs,
+    /// Do not ask before removing the grant of another Quorate
+    #[arg(long)]
+    yes: bool,
+    /// Has no effect: this command takes effect at once
+    #[arg(long = "wait")]
+    _wait: bool,
     #[command(flatten)]
     read: ReadArgs,
 }
@@ -376,22 +387,41 @@ impl UnblockArgs {
     /// The next step of the issues `work-unreadable` and `reserved-by-other`.
     pub async fn execute(self, client: &ApiClient) -> Result<Exit, CtlError> {
         let name = self.cluster;
+        // This makes the server read the lock, so the issues include a grant that is new to it.
+        client.get(&GetReadiness { name: name.clone() }).await?;
+        let cluster = client.get(&GetCluster { name: name.clone() }).await?;
+        let mut issues = cluster.value.issues;
+        issues.retain(|issue| {
+            matches!(
+                issue.code,
+                IssueCode::WorkUnreadable | IssueCode::ReservedByOther
+            )
+        });
+        let grant = issues
+            .iter()
+            .find(|issue| issue.code == IssueCode::ReservedByOther);
         if self.dry_run {
-            let mut issues = client.get(&GetCluster { name }).await?.value.issues;
-            issues.retain(|issue| {
-                matches!(
-                    issue.code,
-                    IssueCode::WorkUnreadable | IssueCode::ReservedByOther
-                )
-            });
             if self.read.json {
                 output::json(&json!({ "items": issues }));
+            } else if issues.is_empty() {
+                output::print(NOT_BLOCKED);
             } else {
-                for issue in issues {
-                    output::print(issue.text);
+                for issue in &issues {
+                    output::print(&issue.text);
+                }
+                if grant.is_some() {
+                    output::print(UNBLOCK_RISK);
                 }
             }
             return Ok(change::unchanged());
+        }
+        if let Some(grant) = grant {
+            output::print_error(&grant.text);
+            output::print_error(UNBLOCK_RISK);
+            if !self.yes && std::io::stdin().is_terminal() && !confirmed()? {
+                output::print_error("quorate: nothing was changed");
+                return Ok(Exit::Failed);
+            }
         }
         let body = ReasonRequest {
             reason: self.reason,
@@ -402,7 +432,7 @@ impl UnblockArgs {
             .map_err(CtlError::of_change)?;
         Ok(self.read.print(&unblocked, |unblocked| {
             output::print(if unblocked.items.is_empty() {
-                "Nothing blocks the cluster."
+                NOT_BLOCKED
             } else {
                 "Unblocked the cluster."
             });

@@ -379,3 +379,23 @@ async fn viewer_sees_the_grant_of_another_server_without_a_preview() {
     })
     .await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unblock_shows_the_grant_that_it_removes() {
+    let cluster = Real::start(Kind::Etcd, 3).await;
+    let (first, second) = tokio::join!(cluster.serve(""), cluster.serve(""));
+    healthy(&second).await;
+    let (_, output) = second.ctl(&["unblock", "real", "--dry-run"]).await;
+    assert!(output.contains("Nothing blocks the cluster."), "{output}");
+
+    let members = followers(&healthy(&first).await);
+    request_stop(&first, &members[0], json!({})).await.unwrap();
+    // A reading of the lock counts as current for a second.
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    for option in ["--dry-run", "--yes"] {
+        let (code, output) = second.ctl(&["unblock", "real", option]).await;
+        assert_eq!(code, 0, "{output}");
+        assert!(output.contains("Another Quorate"), "{output}");
+        assert!(output.contains("If that Quorate still runs"), "{output}");
+    }
+}
