@@ -2,7 +2,7 @@
 
 use quorate_model::{LockRecord, MemberId, NextStep, Registration, Statement};
 
-use super::{listed, quoted};
+use super::{end_maintenance, listed, quoted};
 
 /// The path of the lock in OpenBao and Vault.
 pub const OPENBAO_LOCK_PATH: &str = "identity/entity/name/quorate-lock";
@@ -44,6 +44,25 @@ pub(crate) fn reserved_by_other(cluster: &Registration, who: &str) -> Statement 
         format!("{who} Stops and changes wait until that has ended."),
         vec![step],
     )
+}
+
+/// `own`: the IDs of the maintenances that this Quorate has granted, each with the name of a member.
+pub(crate) fn granted_by_both(who: &str, own: &[(&str, &str)]) -> Statement {
+    let names: Vec<String> = own.iter().map(|(_, name)| (*name).to_owned()).collect();
+    let mut maintenances = own.to_vec();
+    maintenances.dedup_by_key(|(id, _)| *id);
+    let mut steps: Vec<NextStep> = maintenances
+        .iter()
+        .map(|(id, name)| end_maintenance(name, id))
+        .collect();
+    steps.push(NextStep::manual(
+        "Or end the maintenance at the other Quorate.",
+    ));
+    let text = format!(
+        "Two Quorates have both granted stops, which together can cost the quorum. {who} This Quorate has allowed {} to stop. End one of the maintenances before anything stops.",
+        listed(&names)
+    );
+    Statement::new(text, steps)
 }
 
 pub(crate) fn no_lock() -> String {

@@ -63,9 +63,25 @@ pub(super) fn work_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>) {
                 .map_or(id.as_str(), |row| row.member.label())
                 .to_owned()
         });
-        let statement = text::reserved_by_other(status.registration, &who);
+        let mut own: Vec<(&str, &str)> = status
+            .members
+            .iter()
+            .filter_map(|row| {
+                let granted = row.maintenance.filter(|stop| stop.until.is_some())?;
+                Some((granted.id.as_str(), row.member.label()))
+            })
+            .collect();
+        own.sort_unstable();
+        let (severity, statement) = if own.is_empty() {
+            (
+                Severity::Info,
+                text::reserved_by_other(status.registration, &who),
+            )
+        } else {
+            (Severity::Warning, text::granted_by_both(&who, &own))
+        };
         let code = IssueCode::ReservedByOther;
-        found.push(issue(status, code, None, Severity::Info, statement));
+        found.push(issue(status, code, None, severity, statement));
     }
     let plan = status.work.plan.as_ref();
     if let Some(plan) = plan.filter(|plan| plan.state == PlanState::Paused) {

@@ -1,6 +1,6 @@
 //! Issues while a member is in maintenance.
 
-use quorate_model::{IssueCode, Severity};
+use quorate_model::{IssueCode, LockRecord, LockState, Severity};
 
 use super::*;
 
@@ -50,4 +50,32 @@ fn other_failure_during_maintenance_is_critical() {
     let severity = |cluster: TestCluster| cluster.view().issues[0].severity;
     assert_eq!(severity(cluster.clone()), Severity::Warning);
     assert_eq!(severity(cluster.in_maintenance("n5")), Severity::Critical);
+}
+
+#[test]
+fn grants_of_two_quorates_are_a_warning_that_advises_to_end_one() {
+    let mut cluster = TestCluster::voters(3);
+    cluster.work.lock = LockState::HeldByOther(LockRecord {
+        members: "n2".to_owned(),
+        is_grant: true,
+        ..LockRecord::default()
+    });
+    for (cluster, severity, command) in [
+        (cluster.clone(), Severity::Info, "ctl unblock"),
+        (
+            cluster.in_maintenance("n3"),
+            Severity::Warning,
+            "ctl maintenance end",
+        ),
+    ] {
+        let view = cluster.view();
+        let mut issues = view.issues.iter();
+        let issue = issues
+            .find(|issue| issue.code == IssueCode::ReservedByOther)
+            .expect("the issue");
+        assert_eq!(issue.severity, severity);
+        let steps = format!("{:?}", issue.next_steps);
+        assert!(steps.contains(command), "{steps}");
+        assert_eq!(steps.contains("unblock"), severity == Severity::Info);
+    }
 }
