@@ -79,6 +79,11 @@ impl ClusterLock {
         self.needs_update.notify_one();
     }
 
+    /// Whether this process has yet to find out who holds the lock.
+    pub(super) fn is_unknown(&self) -> bool {
+        self.read_at.lock().is_none() && !self.is_unreadable.load(Ordering::Relaxed)
+    }
+
     /// Whether to look for the lock of another Quorate after a poll. Its grant may explain why the cluster
     /// `has_worsened`.
     pub(super) fn is_reading_due(&self, is_viewed: bool, has_worsened: bool) -> bool {

@@ -160,6 +160,15 @@ impl PollSummary {
         };
     }
 
+    /// Keeps the issues with this code from `before`, because nothing is known about them yet.
+    pub(super) fn keep_issues(&mut self, before: &Self, code: IssueCode) {
+        for (key, earlier) in &before.issues {
+            if earlier.code == code && !self.issues.contains_key(key) {
+                self.issues.insert(key.clone(), earlier.clone());
+            }
+        }
+    }
+
     /// Whether the quorum was lost, and the verdict of the next poll does not show that it is back.
     pub(super) fn still_lacks_quorum(&self, next: Verdict) -> bool {
         self.quorum_loss.is_some() && matches!(next, Verdict::NoQuorum | Verdict::Unknown)

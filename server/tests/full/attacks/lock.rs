@@ -399,3 +399,30 @@ async fn unblock_shows_the_grant_that_it_removes() {
         assert!(output.contains("If that Quorate still runs"), "{output}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restart_does_not_report_the_end_of_the_grant_of_another_server() {
+    let cluster = Real::start(Kind::Etcd, 3).await;
+    let (first, mut second) = tokio::join!(cluster.serve(""), cluster.serve(""));
+    let members = followers(&healthy(&first).await);
+    request_stop(&first, &members[0], json!({})).await.unwrap();
+    wait::until("it records the grant", 40, async || {
+        read(&second, "/clusters/real").await;
+        let (_, activity) = second.ctl(&["activity"]).await;
+        activity.contains("Another Quorate")
+    })
+    .await;
+    // Events and the state of the cluster are saved in the background.
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    second.restart().await;
+    second
+        .wait_for_view("real", "the issue", is_reserved_by_other)
+        .await;
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    let (_, activity) = second.ctl(&["activity"]).await;
+    assert!(activity.contains("Another Quorate"), "{activity}");
+    assert!(
+        !activity.contains("No longer reported in real: “Another"),
+        "{activity}"
+    );
+}

@@ -5,8 +5,8 @@ use std::{collections::BTreeSet, sync::PoisonError};
 
 use quorate_domain::{activity::sample_of, health::remember, view::render};
 use quorate_model::{
-    ClusterView, EventKind, LaneState, LeaderStatus, MemberId, MemberView, Membership, Note,
-    Observation, ResponseStatus, Timestamp,
+    ClusterView, EventKind, IssueCode, LaneState, LeaderStatus, MemberId, MemberView, Membership,
+    Note, Observation, ResponseStatus, Timestamp,
 };
 
 use super::{ClusterMonitor, POLL_TIMEOUT, PollResult, group_monitors::record_bulk_events};
@@ -226,6 +226,10 @@ fn report_changes(
     let nothing = PollSummary::default();
     let earlier = before.as_ref().unwrap_or(&nothing);
     summary.continue_from(earlier, view, now);
+    // The lock is read from the leader, which the first poll has to find.
+    if monitor.lock.is_unknown() {
+        summary.keep_issues(earlier, IssueCode::ReservedByOther);
+    }
     happened.extend(earlier.until(&summary, now));
     if before.is_some_and(|before| before.is_like(&summary)) && !moved && !has_new_addresses {
         return;
