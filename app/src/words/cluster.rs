@@ -209,6 +209,9 @@ pub const fn member_verb(verb: Verb, leads: bool) -> &'static str {
     }
 }
 
+/// For a button that the grant of another Quorate disables.
+pub const LOCKED_BY_OTHER: &str = "locked";
+
 /// A reason in two or three words, for a button.
 #[must_use]
 pub const fn reason(code: ReasonCode) -> &'static str {

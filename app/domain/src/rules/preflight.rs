@@ -113,6 +113,22 @@ pub fn check_lock(view: &ClusterView) -> Option<Check> {
     Some(check.about(LOCK))
 }
 
+/// Whether a check with this code and subject is a refusal by the lock of another Quorate.
+#[must_use]
+pub fn is_locked_by_other(code: ReasonCode, subject: Option<&str>) -> bool {
+    subject == Some(LOCK) && matches!(code, ReasonCode::InMaintenance | ReasonCode::ChangeRunning)
+}
+
+/// A check with this code and subject, in a few words.
+#[must_use]
+pub fn brief_reason(code: ReasonCode, subject: Option<&str>) -> &'static str {
+    if is_locked_by_other(code, subject) {
+        text::LOCKED_BY_OTHER
+    } else {
+        text::reason(code)
+    }
+}
+
 /// Whether the backend lets Quorate name the next leader.
 pub(crate) fn can_choose_leader(view: &ClusterView) -> bool {
     capability::of(&view.capabilities, Verb::Transfer).is_some_and(|transfer| transfer.target)

@@ -1,11 +1,9 @@
 //! A change in words: its title, steps and notes, why a preview is outdated, what the change waits
 //! for, and unexpected results.
 
-use quorate_model::{
-    Action, ClusterView, MemberId, ReasonCode, RecoveryOperation, Role, Verb, Verdict,
-};
+use quorate_model::{Action, ClusterView, MemberId, RecoveryOperation, Role, Verb, Verdict};
 
-use super::{duration, listed, of_backend, reason};
+use super::{duration, listed, of_backend};
 
 /// A verb as a button label.
 #[must_use]
@@ -268,9 +266,8 @@ pub fn moved_verdict(was: Verdict, is: Verdict) -> String {
 
 /// Reasons that did not apply when the decision was made.
 #[must_use]
-pub fn moved_reasons(codes: &[ReasonCode]) -> String {
-    let words: Vec<&str> = codes.iter().map(|code| reason(*code)).collect();
-    format!("New reasons against this change: {}.", listed(&words))
+pub fn moved_reasons(reasons: &[&str]) -> String {
+    format!("New reasons against this change: {}.", listed(reasons))
 }
 
 /// A verdict in words.

@@ -7,6 +7,9 @@ use super::{end_maintenance, listed, quoted};
 /// The path of the lock in OpenBao and Vault.
 pub const OPENBAO_LOCK_PATH: &str = "identity/entity/name/quorate-lock";
 
+/// The refusal in a few words.
+pub(crate) const LOCKED_BY_OTHER: &str = "another Quorate has locked the cluster";
+
 /// `label_of`: the name of a member.
 #[must_use]
 pub fn locked_by_other(lock: &LockRecord, label_of: impl Fn(&MemberId) -> String) -> String {

@@ -2,7 +2,10 @@
 
 use leptos::prelude::*;
 use quorate_domain::permission;
-use quorate_model::{Action, ActionVerdict, ClusterView, Goal, Level, MemberId, Permission, Verb};
+use quorate_model::{
+    Action, ActionVerdict, ClusterView, Goal, IssueCode, Level, MemberId, Permission, ReasonCode,
+    Verb,
+};
 
 use super::live_cluster::LiveCluster;
 use crate::{
@@ -42,11 +45,17 @@ pub fn refusal(
     if verdict.verdict != Level::Refuse {
         return None;
     }
-    let brief = verdict
-        .reasons
-        .first()
-        .map_or("", |code| words::reason(*code))
-        .to_owned();
+    let is_locked = || {
+        view.issues
+            .iter()
+            .any(|issue| issue.code == IssueCode::ReservedByOther)
+    };
+    let brief = match verdict.reasons.first() {
+        Some(ReasonCode::InMaintenance) if is_locked() => words::LOCKED_BY_OTHER,
+        Some(code) => words::reason(*code),
+        None => "",
+    }
+    .to_owned();
     let full = verdict.text.clone().unwrap_or_else(|| brief.clone());
     Some(DisabledReason {
         brief,

@@ -3,7 +3,8 @@
 
 use leptos::prelude::*;
 use quorate_model::{
-    AccessRole, ChangeId, ClusterView, Goal, LeaderStatus, MemberId, OpenPlan, PlanState, Severity,
+    AccessRole, ChangeId, ClusterView, Goal, IssueCode, LeaderStatus, MemberId, OpenPlan,
+    PlanState, ReasonCode, Severity,
 };
 
 use super::{
@@ -138,6 +139,17 @@ fn disabled_button_shows_its_reason() {
         !html.contains(" disabled"),
         "a disabled button cannot be reached"
     );
+}
+
+#[test]
+fn button_that_another_quorate_disables_is_called_locked() {
+    let mut view = sample::view();
+    view.issues[0].code = IssueCode::ReservedByOther;
+    for verdict in view.members.iter_mut().flat_map(|row| &mut row.actions) {
+        verdict.reasons = vec![ReasonCode::InMaintenance];
+    }
+    let html = table(view, AccessRole::Admin);
+    assert!(html.contains("Promote: locked"), "{html}");
 }
 
 #[test]

@@ -2,7 +2,10 @@
 
 use quorate_audit_log::LogError;
 use quorate_database::IncompatibleData;
-use quorate_domain::text::{CHECK_DATABASE, CONFIRM_RESTORE};
+use quorate_domain::{
+    preflight,
+    text::{CHECK_DATABASE, CONFIRM_RESTORE},
+};
 use quorate_model::{ChangeState, Check, Level, Problem, StopPreview};
 
 use super::data_version::UPGRADE_BACKUP;
@@ -231,11 +234,7 @@ impl ControlError {
                 "cluster-moved",
                 "Check the current state of the cluster, then preview the change again.".to_owned(),
             ),
-            Self::Refused { .. } => (
-                422,
-                "refused",
-                "Nothing was sent. Fix what the checks report, then preview again.".to_owned(),
-            ),
+            Self::Refused { checks } => (422, "refused", refusal_hint(checks).to_owned()),
             Self::Blocked { preview } => (
                 422,
                 "maintenance-blocked",
@@ -343,6 +342,16 @@ impl ControlError {
             name: name.chars().take(256).collect(),
             candidates: Vec::new(),
         }
+    }
+}
+
+fn refusal_hint(checks: &[Check]) -> &'static str {
+    let is_lock =
+        |check: &Check| preflight::is_locked_by_other(check.code, check.subject.as_deref());
+    if checks.iter().any(is_lock) {
+        "Nothing was sent. Wait until the other Quorate has ended its maintenance or change, then preview again."
+    } else {
+        "Nothing was sent. Fix what the checks report, then preview again."
     }
 }
 

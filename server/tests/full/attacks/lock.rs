@@ -426,3 +426,22 @@ async fn restart_does_not_report_the_end_of_the_grant_of_another_server() {
         "{activity}"
     );
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refusals_by_the_lock_name_the_other_server() {
+    let cluster = Real::start(Kind::Etcd, 3).await;
+    let (first, second) = tokio::join!(cluster.serve(""), cluster.serve(""));
+    healthy(&second).await;
+    let members = followers(&healthy(&first).await);
+    request_stop(&first, &members[0], json!({})).await.unwrap();
+    request_stop(&second, &members[1], json!({}))
+        .await
+        .unwrap_err();
+    wait::until("the audit log names it", 10, async || {
+        let audit = read(&second, "/audit").await.to_string();
+        audit.contains("was refused: another Quorate has locked the cluster")
+    })
+    .await;
+    let (_, output) = second.ctl(&["restart", "real", "--dry-run"]).await;
+    assert!(output.contains("Wait until the other Quorate"), "{output}");
+}

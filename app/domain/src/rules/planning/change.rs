@@ -304,11 +304,16 @@ impl PreviewBasis {
         if let Some((was, is)) = self.target.zip(now.target).filter(|(was, is)| was != is) {
             moved.push(text::moved_target(was.words(), is.words()));
         }
-        let new: Vec<ReasonCode> = now
+        let new: Vec<&str> = now
             .reasons
             .iter()
             .copied()
             .filter(|code| !self.reasons.contains(code) || self.has_other_subject(now, *code))
+            .map(|code| {
+                let mut added = now.subjects.difference(&self.subjects);
+                let subject = added.find(|(new, _)| *new == code);
+                preflight::brief_reason(code, subject.map(|(_, subject)| subject.as_str()))
+            })
             .collect();
         if !new.is_empty() {
             moved.push(text::moved_reasons(&new));

@@ -8,7 +8,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use futures::future::join_all;
 use quorate_audit_log::Draft;
-use quorate_domain::{maintenance, text};
+use quorate_domain::{maintenance, preflight, text};
 use quorate_driver_api::RestartTest;
 use quorate_model::{
     ClusterName, Level, Maintenance, MaintenanceTarget, MemberId, ReasonCode, StopPreview,
@@ -218,7 +218,9 @@ impl Maintenances {
                 .filter(|verdict| verdict.cluster == *monitor.name())
                 .flat_map(|verdict| &verdict.checks);
             let refusals = checks.clone().filter(|check| check.level == Level::Refuse);
-            let overridden: Vec<_> = refusals.map(|check| text::reason(check.code)).collect();
+            let overridden: Vec<_> = refusals
+                .map(|check| preflight::brief_reason(check.code, check.subject.as_deref()))
+                .collect();
             let codes: Vec<_> = checks
                 .map(|check| json!({"code": check.code, "level": check.level}))
                 .collect();

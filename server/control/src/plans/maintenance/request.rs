@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use quorate_audit_log::Draft;
-use quorate_domain::text;
+use quorate_domain::preflight;
 use quorate_limits::OPEN_MAINTENANCE;
 use quorate_model::{
     Expect, Maintenance, MaintenanceRequest, MaintenanceState, MaintenanceTarget, StopPreview,
@@ -262,7 +262,10 @@ impl Maintenances {
         preview: &StopPreview,
     ) {
         for verdict in preview.clusters.iter().filter(|verdict| !verdict.ready) {
-            let cause = verdict.checks.first().map(|check| text::reason(check.code));
+            let cause = verdict
+                .checks
+                .first()
+                .map(|check| preflight::brief_reason(check.code, check.subject.as_deref()));
             let text = format!(
                 "Maintenance of {} was refused: {}.",
                 maintenance.title,
