@@ -47,7 +47,7 @@ pub use auth::{
     everywhere,
     external_accounts::ExternalUser,
     external_rights::LONGEST_GROUPS_LIFE,
-    external_users::{ProviderSignOut, ReportedUser, SIGNED_ON},
+    external_users::{ProviderSignOut, ReportedUser, SIGNED_ON, TRUSTED_HEADER_ISSUER},
     logins::{LOGIN_CODE_LIFE, LOGIN_LIFE, LoginCodes, LoginProgress, LoginRequest},
     renewal::{IdentityProvider, RefreshToken, Renewal, RenewalAnswer, RenewedClaims},
     role_mapping::{GroupOrUser, RoleMapping},

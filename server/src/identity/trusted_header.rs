@@ -3,6 +3,7 @@
 //! shared secret. Nothing is signed, so the identity is shown as unsigned everywhere, and audit
 //! entries contain how the proxy was authenticated.
 
+use quorate_control::TRUSTED_HEADER_ISSUER;
 use quorate_model::{Assurance, AuthMethod, Secret};
 use sha2::{Digest as _, Sha256};
 use subtle::ConstantTimeEq as _;
@@ -12,8 +13,6 @@ use super::{
     is_valid_name,
 };
 
-/// The issuer of all identities in this mode, because the proxy does not name one.
-const ISSUER: &str = "trusted-header";
 /// Maximum length of the whole list of groups, in bytes.
 const GROUPS_LONGEST: usize = 16 * 1024;
 
@@ -141,7 +140,7 @@ impl TrustedHeaders {
             return Err(IdentityError::Malformed);
         }
         Ok(Some(AssertedUser {
-            issuer: ISSUER.to_owned(),
+            issuer: TRUSTED_HEADER_ISSUER.to_owned(),
             subject: user.to_owned(),
             name: name.or(email).unwrap_or(user).to_owned(),
             names: name.into_iter().chain(email).map(str::to_owned).collect(),

@@ -1,15 +1,17 @@
 //! What administrators do with external users: list, disable and enable them.
 
+use std::collections::BTreeSet;
+
 use quorate_audit_log::Draft;
 use quorate_model::{AuthMethod, Grant, Timestamp, audit::AuditAction};
 
 use super::{
     access::{KnownGrants, display_key},
-    store::{StoredUser, user_hash},
+    store::{StoredUser, canonical_key, user_hash},
 };
 use crate::{Account, Accounts, ControlError, Operator, Result};
 
-/// The key in an audit entry about an external user, whose value is the [`user_hash`].
+/// The key in an audit entry about an external user, whose value is the [`user_hash`] of their [`canonical_key`].
 pub(super) const EXTERNAL_USER: &str = "external_user";
 
 /// A user whom a sign-on proxy or an OpenID provider has reported.
@@ -45,7 +47,7 @@ impl Accounts {
                 needs_sign_in: matches!(rights, KnownGrants::Lapsed(_)),
                 grants: rights.into_grants(),
                 is_disabled: facts.is_disabled,
-                is_caller: facts.user.key == operator.key(),
+                is_caller: canonical_key(&facts.user.key) == canonical_key(&operator.key()),
                 seen_at: facts.user.seen_at,
             });
         }
@@ -85,7 +87,8 @@ impl Accounts {
             (AuditAction::AccountEnabled, text)
         };
         let mut draft = Draft::access(operator, action, text).naming(name);
-        draft.sent = serde_json::json!({ "account": name, EXTERNAL_USER: user_hash(&user.key) });
+        let hash = user_hash(&canonical_key(&user.key));
+        draft.sent = serde_json::json!({ "account": name, EXTERNAL_USER: hash });
         let sessions = self.access.sessions.clone();
         self.core
             .recorded(draft, async move {
@@ -109,6 +112,8 @@ fn only_user_named(mut users: Vec<StoredUser>, name: &str) -> Result<Option<Stor
         return Ok(Some(user.clone()));
     }
     users.retain(|user| user.is_known_as(name));
+    let mut seen = BTreeSet::new();
+    users.retain(|user| seen.insert(canonical_key(&user.key)));
     if users.len() < 2 {
         return Ok(users.pop());
     }

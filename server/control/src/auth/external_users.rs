@@ -17,6 +17,9 @@ use crate::{Access, Operator, RefreshToken, Result, SessionRecord, SignIn};
 /// Session key of the provider's claims at sign-in; `sid` is the id of the session at the provider.
 pub const SIGNED_ON: &str = "signed_on";
 
+/// The issuer of all users behind a proxy that writes plain headers, because it does not name one.
+pub const TRUSTED_HEADER_ISSUER: &str = "trusted-header";
+
 /// Precision of the last visit in milliseconds, so that not every request causes a write.
 const SEEN_PRECISION_MS: u64 = 5 * 60_000;
 

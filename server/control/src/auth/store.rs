@@ -11,7 +11,8 @@ mod tokens;
 pub(crate) use accounts::{AccountTable, LinkTable, StoredAccount, UsedLink};
 pub(crate) use break_glass::BreakGlassTable;
 pub(crate) use external_users::{
-    ExternalUserTable, StoredUser, erase_user_names, has_names_and_refresh_tokens, user_hash,
+    ExternalUserTable, StoredUser, canonical_key, erase_user_names, has_names_and_refresh_tokens,
+    user_hash,
 };
 pub(crate) use passkeys::{PasskeyTable, StoredPasskey};
 pub(crate) use refresh_tokens::{RefreshTokenTable, StoredRefreshToken};

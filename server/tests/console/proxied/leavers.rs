@@ -98,6 +98,50 @@ async fn command_disables_external_person_by_name_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn disabled_person_stays_disabled_in_another_letter_case() {
+    let folder = tempfile::tempdir().unwrap();
+    let console = start(folder.path(), "").await;
+    assert_eq!(visit(&console, "Bob", "Robert").await, 200);
+    assert_eq!(user_command(folder.path(), &["disable", "bob"]).await.0, 0);
+    for (status, command) in [(404, "enable"), (200, "disable")] {
+        for spelling in ["bob", "Bob", "BOB"] {
+            assert_eq!(
+                visit(&console, spelling, "Robert").await,
+                status,
+                "{spelling}"
+            );
+        }
+        let access = call(&console, person("root", ""), "access", json!({})).await;
+        let listed = access["administration"]["external_users"].as_array();
+        let disabled = listed
+            .unwrap()
+            .iter()
+            .filter(|user| user["is_disabled"] == true);
+        assert_eq!(disabled.count(), if status == 404 { 3 } else { 0 });
+        let (code, text) = user_command(folder.path(), &[command, "bob"]).await;
+        assert_eq!(code, 0, "{text}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stored_hash_of_one_spelling_disables_all_until_one_is_enabled() {
+    // The SHA-256 of "Bob\ntrusted-header".
+    const DISABLE: &str = "INSERT INTO disabled_users (hash) VALUES ('be6fced63512b15aec2294ac1870d182a6b698d80f7ec419828e72323c3b8c28')";
+    let folder = tempfile::tempdir().unwrap();
+    let console = start(folder.path(), "").await;
+    assert_eq!(visit(&console, "Bob", "Robert").await, 200);
+    Part::Store
+        .execute(&folder.path().join("data"), DISABLE)
+        .await;
+    for spelling in ["Bob", "bob"] {
+        assert_eq!(visit(&console, spelling, "Robert").await, 404, "{spelling}");
+    }
+    let enable = ["enable", "bob (trusted-header)"];
+    assert_eq!(user_command(folder.path(), &enable).await.0, 0);
+    assert_eq!(visit(&console, "Bob", "Robert").await, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn name_of_two_people_disables_neither_and_lists_both() {
     let folder = tempfile::tempdir().unwrap();
     let console = start(folder.path(), "").await;

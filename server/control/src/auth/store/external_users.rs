@@ -1,11 +1,13 @@
 //! Users whom a sign-on proxy or an OpenID provider has reported, and which of them are disabled.
 
+use std::collections::BTreeSet;
+
 use quorate_audit_log::erasure::PendingErasure;
 use quorate_database::{Connection, FromRow, SqlRow, query, query_as};
 use quorate_model::Timestamp;
 
 use crate::{
-    ControlError, Database, Json, Result,
+    ControlError, Database, Json, Result, TRUSTED_HEADER_ISSUER,
     base::{
         database::{json, time},
         schema::SCHEMA,
@@ -90,6 +92,21 @@ impl FromRow for StoredUser {
 /// Stands for a user in `disabled_users` and in audit entries, where an erasure could not remove a name.
 pub(crate) fn user_hash(key: &str) -> String {
     secrets::digest(key)
+}
+
+/// The same key for all spellings of a user. A proxy may pass a name as the user has typed it, so its case does
+/// not count. Signed subjects that differ in case are different users.
+pub(crate) fn canonical_key(key: &str) -> String {
+    if ignores_case(key) {
+        key.to_lowercase()
+    } else {
+        key.to_owned()
+    }
+}
+
+fn ignores_case(key: &str) -> bool {
+    key.split_once('\n')
+        .is_some_and(|(_, issuer)| issuer == TRUSTED_HEADER_ISSUER)
 }
 
 /// False for a store of version 0.1.0 that is not migrated yet.
@@ -191,25 +208,52 @@ impl ExternalUserTable {
             .await
     }
 
+    /// `key`, its [`canonical_key`], and the other stored spellings. Older rows of `disabled_users` have the hash
+    /// of any of them.
+    async fn spellings(&self, key: &str) -> Result<BTreeSet<String>> {
+        let canonical = canonical_key(key);
+        let mut spellings = BTreeSet::from([key.to_owned()]);
+        if ignores_case(key) {
+            let similar = query_as::<(String,)>(
+                "SELECT person FROM external_users WHERE lower(person) = lower(?)",
+            );
+            let similar = self
+                .0
+                .rows("reading the spellings of a user", similar.bind(key))
+                .await?;
+            spellings.extend(similar.into_iter().map(|(person,)| person));
+            spellings.retain(|spelling| canonical_key(spelling) == canonical);
+        }
+        spellings.insert(canonical);
+        Ok(spellings)
+    }
+
     pub(crate) async fn is_disabled(&self, key: &str) -> Result<bool> {
-        let found = query_as::<(String,)>("SELECT hash FROM disabled_users WHERE hash = ?");
-        let found = found.bind(user_hash(key));
-        let found = self.0.row("reading disabled users", found).await?;
-        Ok(found.is_some())
+        for spelling in self.spellings(key).await? {
+            let found = query_as::<(String,)>("SELECT hash FROM disabled_users WHERE hash = ?");
+            let found = found.bind(user_hash(&spelling));
+            if self.0.row("reading disabled users", found).await?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Also ends the user's sessions and logins.
     pub(crate) async fn disable(&self, key: &str) -> Result<()> {
+        let spellings = self.spellings(key).await?;
         let write = async {
             let mut transaction = self.0.begin().await?;
             query("INSERT INTO disabled_users (hash) VALUES (?) ON CONFLICT DO NOTHING")
-                .bind(user_hash(key))
+                .bind(user_hash(&canonical_key(key)))
                 .execute(&mut *transaction)
                 .await?;
-            query("DELETE FROM sessions WHERE account = ?")
-                .bind(key)
-                .execute(&mut *transaction)
-                .await?;
+            for spelling in &spellings {
+                query("DELETE FROM sessions WHERE account = ?")
+                    .bind(spelling)
+                    .execute(&mut *transaction)
+                    .await?;
+            }
             transaction.commit().await
         };
         write
@@ -226,14 +270,27 @@ impl ExternalUserTable {
     }
 
     pub(crate) async fn enable(&self, key: &str) -> Result<()> {
-        let delete = query("DELETE FROM disabled_users WHERE hash = ?").bind(user_hash(key));
-        self.0.execute("enabling an external user", delete).await
+        for spelling in self.spellings(key).await? {
+            let delete =
+                query("DELETE FROM disabled_users WHERE hash = ?").bind(user_hash(&spelling));
+            self.0.execute("enabling an external user", delete).await?;
+        }
+        Ok(())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn case_counts_only_in_signed_subjects() {
+        assert_eq!(
+            canonical_key("Ольга\ntrusted-header"),
+            "ольга\ntrusted-header"
+        );
+        assert_eq!(canonical_key("Bob\nhttps://id"), "Bob\nhttps://id");
+    }
 
     #[test]
     fn user_keeps_the_first_name_through_any_number_of_new_ones() {
