@@ -123,7 +123,13 @@ mod render {
         } else {
             None
         };
+        let block = if operator.grants.is_empty() {
+            control.access.access_block(operator).await.ok().flatten()
+        } else {
+            None
+        };
         UserSession {
+            block,
             groups: groups.unwrap_or_default(),
             subject: operator.actor.subject.clone(),
             name: operator.actor.name.clone(),

@@ -310,6 +310,7 @@ pub fn session(access_role: AccessRole) -> UserSession {
         means: AuthMethod::Password,
         grants: vec![Grant::everywhere(access_role)],
         groups: Vec::new(),
+        block: None,
         read_only: false,
     }
 }

@@ -2,7 +2,7 @@
 
 use leptos::prelude::use_context;
 use quorate_domain::permission;
-use quorate_model::{AccessRole, AuthMethod, ClusterName, Grant, Permission};
+use quorate_model::{AccessBlock, AccessRole, AuthMethod, ClusterName, Grant, Permission};
 use serde::{Deserialize, Serialize};
 
 /// Added by the server to the context of every request.
@@ -29,6 +29,9 @@ pub struct UserSession {
     /// For a user without a role: the groups that the proxy or provider reported.
     #[serde(default)]
     pub groups: Vec<String>,
+    /// For a user without a role: the cause, if their groups do not count.
+    #[serde(default)]
+    pub block: Option<AccessBlock>,
     /// Read-only mode: the configuration disables all changes.
     pub read_only: bool,
 }

@@ -5,6 +5,16 @@ use strum::IntoStaticStr;
 
 use crate::{Action, Actor, AuthMethod, ClusterName, PartOf, Source, Verb};
 
+/// Why an external user has no role, whatever roles their groups have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AccessBlock {
+    /// By an administrator.
+    Disabled,
+    /// By `denied_users` or `denied_groups`.
+    Denied,
+}
+
 /// A user's role in Quorate. A member's role in a cluster is a `Role`.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, IntoStaticStr,

@@ -31,8 +31,8 @@ use crate::{
         states::{EmptyState, ErrorState, LoadingState},
     },
     reactive::memo,
-    session::{Proxied, SignOn},
-    words::{self as common, access as words},
+    session::{Proxied, SignOn, use_session},
+    words::{self as common, access as words, first_cluster},
 };
 
 /// A part of the page, with its own URL.
@@ -69,8 +69,12 @@ pub fn AccessPage() -> impl IntoView {
     });
     let access = Resource::new(|| (), |()| api::access::read());
     let runner = ActionRunner::new(Callback::new(move |()| access.refetch()));
-    let sentence = move || match access.get() {
-        Some(Ok(access)) => words::sentence(&access.grants),
+    let block = use_session().and_then(|session| session.block);
+    let sentence = move || match (access.get(), block) {
+        (Some(Ok(access)), Some(block)) if access.grants.is_empty() => {
+            first_cluster::blocked(block).to_owned()
+        }
+        (Some(Ok(access)), _) => words::sentence(&access.grants),
         _ => String::new(),
     };
     view! {

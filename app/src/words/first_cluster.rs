@@ -1,10 +1,31 @@
 //! Text for the start page of a user who sees no cluster.
 
+use quorate_model::AccessBlock;
+
 pub const NOTHING_CONNECTED: &str = "No cluster is connected.";
 pub const NO_ROLE: &str = "You have no role.";
 pub const NOTHING_COVERED: &str = "Your roles do not include any connected cluster.";
 
 pub const ASK: &str = "Ask an administrator of Quorate for access.";
+
+#[must_use]
+pub const fn blocked(block: AccessBlock) -> &'static str {
+    match block {
+        AccessBlock::Disabled => "An administrator has disabled your access.",
+        AccessBlock::Denied => "The configuration of Quorate denies you access.",
+    }
+}
+
+/// What ends the block.
+#[must_use]
+pub const fn unblock(block: AccessBlock) -> &'static str {
+    match block {
+        AccessBlock::Disabled => "An administrator can enable you on the Access page.",
+        AccessBlock::Denied => {
+            "You are in denied_users, or one of your groups is in denied_groups. An administrator can remove that entry."
+        }
+    }
+}
 
 /// The groups that the sign-on proxy or provider reported.
 #[must_use]

@@ -244,6 +244,7 @@ mod tests {
             means: AuthMethod::Password,
             grants: vec![Grant::everywhere(access_role)],
             groups: Vec::new(),
+            block: None,
             read_only: false,
         };
         html(|| {

@@ -12,6 +12,9 @@ use crate::{
 /// Why there is nothing to see.
 #[must_use]
 pub fn sentence(session: Option<&UserSession>) -> &'static str {
+    if let Some(block) = session.and_then(|session| session.block) {
+        return words::blocked(block);
+    }
     match session {
         Some(session) if session.grants.is_empty() => words::NO_ROLE,
         Some(session) if !session.allows(Permission::Administer) => words::NOTHING_COVERED,
@@ -25,8 +28,11 @@ pub fn next_step(session: Option<&UserSession>) -> AnyView {
     let administers = |session: &UserSession| session.allows(Permission::Administer);
     match session.filter(|session| !administers(session)) {
         Some(session) => {
-            let groups = words::groups(&session.groups);
-            view! { <EmptyState title=words::ASK hint=groups/> }.into_any()
+            let hint = match session.block {
+                Some(block) => words::unblock(block).to_owned(),
+                None => words::groups(&session.groups),
+            };
+            view! { <EmptyState title=words::ASK hint=hint/> }.into_any()
         }
         None => text_panel("connect", words::CONNECT, connect()),
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use quorate_audit_log::{Draft, nobody};
 use quorate_domain::permission::allows;
 use quorate_model::{
-    AccessRole, Actor, AuthMethod, Change, ClusterName, Grant, Permission, Source,
+    AccessBlock, AccessRole, Actor, AuthMethod, Change, ClusterName, Grant, Permission, Source,
     audit::{AuditAction, EntryKind, Outcome},
 };
 
@@ -113,6 +113,15 @@ impl Access {
     pub async fn reported_groups(&self, operator: &Operator) -> Result<Vec<String>> {
         let user = self.external_user_table.by_key(&operator.key()).await?;
         Ok(user.map(|user| user.groups).unwrap_or_default())
+    }
+
+    /// Whether `operator` is an external user who is disabled or denied.
+    ///
+    /// # Errors
+    /// `Store`.
+    pub async fn access_block(&self, operator: &Operator) -> Result<Option<AccessBlock>> {
+        let facts = self.user_facts(&operator.key()).await?;
+        Ok(facts.and_then(|facts| facts.block(self.role_mapping.as_deref())))
     }
 
     /// `operator` with their current grants, for operations that take longer than a request.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate_model::Timestamp;
+use quorate_model::{AccessBlock, Timestamp};
 use quorate_schedule::was_clock_wrong;
 
 use super::{
@@ -58,13 +58,22 @@ pub(super) struct UserFacts {
 impl UserFacts {
     /// Commands on the server have no `mapping`, and neither has the mode `local`.
     pub(super) fn rights(&self, mapping: Option<&RoleMapping>, now: Timestamp) -> KnownGrants {
-        if self.is_disabled || mapping.is_some_and(|mapping| mapping.is_denied(&self.user)) {
+        if self.block(mapping).is_some() {
             return KnownGrants::Revoked;
         }
         match (self.lapse(groups_life_ms(mapping), now), mapping) {
             (Some(lapse), _) => KnownGrants::Lapsed(lapse),
             (None, Some(mapping)) => KnownGrants::Grants(mapping.grants(&self.user)),
             (None, None) => KnownGrants::Unknown,
+        }
+    }
+
+    /// A denial comes first, because enabling the user does not end it.
+    pub(super) fn block(&self, mapping: Option<&RoleMapping>) -> Option<AccessBlock> {
+        if mapping.is_some_and(|mapping| mapping.is_denied(&self.user)) {
+            Some(AccessBlock::Denied)
+        } else {
+            self.is_disabled.then_some(AccessBlock::Disabled)
         }
     }
 

@@ -94,6 +94,7 @@ const READ_ONLY: &[&str] = &[
     "access.require_not_suspended",
     "access.person",
     "access.reported_groups",
+    "access.access_block",
     "sessions.insert",
     "sessions.update",
     "sessions.move_logins",

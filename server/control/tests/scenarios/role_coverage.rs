@@ -174,6 +174,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "sign_in.signed_out",
             "sign_in.record_external",
             "access.reported_groups",
+            "access.access_block",
             "access.session_renewed",
             "step_up.passkey_begin",
             "step_up.passkey_creation_options",

@@ -142,6 +142,23 @@ async fn stored_hash_of_one_spelling_disables_all_until_one_is_enabled() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn disabled_or_denied_person_reads_the_cause() {
+    let folder = tempfile::tempdir().unwrap();
+    let console = start(folder.path(), "denied_users = [\"eve\"]").await;
+    assert_eq!(visit(&console, "bob", "Robert").await, 200);
+    assert_eq!(user_command(folder.path(), &["disable", "bob"]).await.0, 0);
+    for (user, cause) in [
+        ("bob", "has disabled your access"),
+        ("eve", "denies you access"),
+    ] {
+        let page = console.get("/").by_proxy(user, "admins");
+        let html = page.send().await.unwrap().text().await.unwrap();
+        assert!(html.contains(cause), "{user}");
+        assert!(!html.contains("Your groups"), "{user}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn name_of_two_people_disables_neither_and_lists_both() {
     let folder = tempfile::tempdir().unwrap();
     let console = start(folder.path(), "").await;
