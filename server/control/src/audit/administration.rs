@@ -260,6 +260,8 @@ impl AuditAdministration {
             // Makes open streams check their user now.
             self.core.tick();
         }
+        let store = &self.access.external_user_table.0;
+        Box::pin(own_copies::purge_store(&self.core, store)).await?;
         Ok(erasure::erase(log, pending, draft).await?)
     }
 

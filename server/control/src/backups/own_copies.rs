@@ -13,7 +13,7 @@ use quorate_audit_log::{
     erasure::{PendingErasure, erase_in_copy},
     signing_keys,
 };
-use quorate_database::sqlite;
+use quorate_database::{Connection, query_scalar, sqlite};
 
 use super::{
     WorkFolder,
@@ -23,13 +23,17 @@ use super::{
 use crate::{
     ControlError, Core, Result,
     auth::store::erase_user_names,
-    base::{data_version::UPGRADE_BACKUP, database::STORE_FILE},
+    base::{
+        data_version::UPGRADE_BACKUP,
+        database::{Database, STORE_FILE},
+    },
 };
 
 /// The folder that keeps the files of SQLite after a move.
 pub(crate) const MOVED_FOLDER: &str = "moved-to-postgresql";
 /// With a time after it, the folder that keeps the files that a restore has replaced.
 pub(crate) const BEFORE_RESTORE: &str = "before-restore-";
+const ERASING: &str = "erasing the names of a user";
 
 /// Searches the log and all copies for a person. Changes nothing.
 pub(crate) async fn search(
@@ -134,12 +138,48 @@ async fn erase_in_store(file: &Path, pending: &PendingErasure) -> Result<bool> {
     let erase = async {
         let options = sqlite::options(file).create_if_missing(false);
         let mut copy = sqlite::connect(&options.pragma("secure_delete", "ON")).await?;
-        let erased = erase_user_names(&mut copy, pending).await;
+        let erased = async {
+            let had_names = erase_user_names(&mut copy, pending).await?;
+            Ok::<_, sqlx::Error>((had_names, rewrite(&mut copy).await?))
+        }
+        .await;
         copy.close().await?;
         erased
     };
     let erased = Box::pin(erase).await;
-    erased.map_err(ControlError::store("erasing the names of a user"))
+    let (had_names, is_rewritten) = erased.map_err(ControlError::store(ERASING))?;
+    is_rewritten.then_some(had_names).ok_or_else(store_in_use)
+}
+
+/// Removes deleted names from the files of the store itself. They may be there even if no row had any: those of
+/// an inactive user, or of an interrupted erasure.
+pub(crate) async fn purge_store(core: &Core, store: &Database) -> Result<()> {
+    if store.shared.is_some() {
+        return Ok(());
+    }
+    let file = core.data_dir.join(STORE_FILE);
+    let size = file.metadata().map_err(ControlError::file(&file))?.len();
+    require_room(&core.data_dir, size)?;
+    let connection = store.write.acquire().await;
+    let mut connection = connection.map_err(ControlError::store(ERASING))?;
+    let rewritten = rewrite(&mut connection).await;
+    let is_rewritten = rewritten.map_err(ControlError::store(ERASING))?;
+    is_rewritten.then_some(()).ok_or_else(store_in_use)
+}
+
+/// The store is written without `secure_delete`, so earlier versions of a row stay in the unused parts of its
+/// pages, and in its write-ahead log. Returns false if a reader keeps that log from being truncated.
+async fn rewrite(store: &mut Connection) -> sqlx::Result<bool> {
+    store.script("VACUUM").await?;
+    let truncate = query_scalar::<i64>("PRAGMA wal_checkpoint(TRUNCATE)");
+    Ok(truncate.fetch_one(&mut *store).await? == 0)
+}
+
+fn store_in_use() -> ControlError {
+    ControlError::invalid(
+        "the erasure is not complete, because a backup or another program is using quorate.db",
+        "Repeat the erasure when that has ended.",
+    )
 }
 
 async fn unpack_backup(core: &Core, backup: &Path) -> Result<(WorkFolder, BackupManifest)> {

@@ -234,6 +234,20 @@ mod sqlite {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
+    async fn erased_name_is_in_no_file_of_the_store() {
+        const EMAIL: &str = "anna@example.com";
+        let folder = tempfile::tempdir().unwrap();
+        let console = start(folder.path(), "").await;
+        assert_eq!(visit(&console, "u-17", EMAIL).await, 200);
+        token_of(&console, person("u-17", "admins")).await;
+        let data = folder.path().join("data");
+        assert!(Part::Store.contains(&data, EMAIL).await);
+
+        erase(&console, "u-17").await;
+        assert!(!Part::Store.contains(&data, EMAIL).await);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
     async fn erased_person_loses_their_names_in_a_copy_of_the_store() {
         let folder = tempfile::tempdir().unwrap();
         let console = start(folder.path(), "").await;
