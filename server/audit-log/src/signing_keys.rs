@@ -121,11 +121,11 @@ pub async fn add(log: &Log, operator: &Operator) -> Result<String, LogError> {
     Ok(public)
 }
 
-/// Retires a key after it has signed together with the remaining ones.
+/// Retires a key after it has signed together with the remaining ones. Returns its public key.
 ///
 /// # Errors
 /// `NotFound`, `Invalid` for the only key, `Unavailable`.
-pub async fn retire(log: &Log, operator: &Operator, id: &str) -> Result<(), LogError> {
+pub async fn retire(log: &Log, operator: &Operator, id: &str) -> Result<String, LogError> {
     let keys = log.keys.read()?;
     let named = |key: &SigningKey| key.public().key().to_string() == id;
     let retired = keys.iter().find(|key| named(key));
@@ -142,7 +142,7 @@ pub async fn retire(log: &Log, operator: &Operator, id: &str) -> Result<(), LogE
     record(log, operator, AuditAction::AuditKeyRetired, text, &retired).await?;
     let left: Vec<SigningKey> = keys.into_iter().filter(|key| !named(key)).collect();
     log.keys.write(&left)?;
-    Ok(())
+    Ok(retired)
 }
 
 /// Replaces lost keys with a new one. No earlier key vouches for it: auditors must receive the new

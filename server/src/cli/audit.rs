@@ -197,8 +197,12 @@ impl KeyCommand {
             Self::Renew => output::print_lines(administration.renew_key(&operator).await?),
             Self::Retire { id } => {
                 let id = VerifierKey::parse(&id).map_or(id, |key| key.key().to_string());
-                administration.retire_key(&operator, &id).await?;
-                output::print(format!("Retired {id}"));
+                let public = administration.retire_key(&operator, &id).await?;
+                output::print_lines(format!(
+                    "Retired this key:\n{public}\n\
+                     Keep that line with your saved public keys, to verify the backups, snapshots and exports that it has signed.\n\
+                     If the key has leaked, remove the line there and from audit.key instead."
+                ));
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, bail};
 use clap::Args;
-use quorate_audit_verify::note::VerifierKey;
+use quorate_audit_verify::note::{KeyId, VerifierKey};
 use quorate_control::{Restore, RestoreOptions, StorageSettings, installation_keys};
 use quorate_ctl::{
     Exit,
@@ -94,13 +94,15 @@ impl RestoreArgs {
                 .with_context(|| format!("cannot read {}", self.backup.display()))?,
         };
         let source = decrypted(source, self.identity.as_deref(), &restore)?;
+        let mut refused = source.try_clone()?;
+        let given = options.keys.clone().unwrap_or_default();
         let Some(restored) = restore.finish(source, options).await? else {
             if self.keys.is_empty() {
                 return Ok(refuse_without_key(NOT_RESTORED));
             }
-            bail!(
-                "none of the given keys has signed the backup. It is from another installation, or somebody has changed it. Use another backup, or the key that signed the audit log at that time"
-            );
+            let signers = refused.rewind().map(|()| Restore::named_signers(refused));
+            let cause = unknown_signer_cause(&signers.unwrap_or_default(), &given);
+            bail!("none of the given keys has signed the backup. {cause}");
         };
         output::print(format!("restored the backup of {}", restored.at.in_words()));
         output::print_lines(restored.report.to_string().trim_end());
@@ -151,6 +153,17 @@ impl RestoreArgs {
         storage.fetch_backup(&name, file.try_clone()?).await?;
         file.rewind()?;
         Ok((file, name.at))
+    }
+}
+
+/// All keys of a log have its name.
+fn unknown_signer_cause(signers: &[KeyId], given: &[VerifierKey]) -> String {
+    let is_of_same_log = |signer: &&KeyId| given.iter().any(|key| key.key().name == signer.name);
+    match signers.iter().find(is_of_same_log) {
+        Some(signer) => format!(
+            "It names {signer}, another key of the same audit log: probably a retired key, or one that you added later. Add its public key with --key, unless it has leaked. If you never had that key, somebody has changed the backup: use another one"
+        ),
+        None => "It is from another installation, a retired key has signed it, or somebody has changed it. Use another backup, or the key that signed the audit log at that time".to_owned(),
     }
 }
 

@@ -327,11 +327,11 @@ impl AuditAdministration {
         Ok(signing_keys::add(&self.core.log, operator).await?)
     }
 
-    /// Retires a key after it has signed together with the remaining ones.
+    /// Retires a key after it has signed together with the remaining ones. Returns its public key.
     ///
     /// # Errors
     /// `NotFound`, `Invalid` for the only key, `NotAllowed`, `AuditUnavailable`.
-    pub async fn retire_key(&self, operator: &Operator, id: &str) -> Result<()> {
+    pub async fn retire_key(&self, operator: &Operator, id: &str) -> Result<String> {
         self.access
             .require_admin(operator, AuditAction::AuditKeyRetired)
             .await?;

@@ -11,7 +11,7 @@ use std::{
 
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use quorate_audit_log::{AUDIT_FILE, KEY_FILE, LATCH_FILE, STATE_FILES};
-use quorate_audit_verify::note::{NoteError, SignedNote, VerifierKey};
+use quorate_audit_verify::note::{KeyId, NoteError, SignedNote, VerifierKey};
 use quorate_limits::{BoundedArchive, FILE_BYTES};
 use quorate_model::Timestamp;
 use quorate_object_storage::Digest;
@@ -153,6 +153,17 @@ pub(crate) fn unpack(
         Some(_) => Err(damaged("it has a file that its manifest does not list")),
         None => Ok(Some(manifest)),
     }
+}
+
+/// The keys that the manifest of an archive names as its signers. No signature is checked.
+pub(super) fn named_signers(source: impl Read) -> Option<Vec<KeyId>> {
+    let mut archive = BoundedArchive::new(GzDecoder::new(source));
+    let mut members = archive.files().ok()?;
+    let first = members.next()?.ok()?;
+    let text = FILE_BYTES.read_text(first).ok()?;
+    let note = SignedNote::parse(&text).ok()?;
+    let signers = note.named().cloned().collect();
+    Some(signers)
 }
 
 /// A new file that only its owner can access, open for writing and reading.

@@ -8,7 +8,11 @@ use std::{
 };
 
 use quorate_audit_log::{AUDIT_FILE, Draft, mark_restored, verify_log};
-use quorate_audit_verify::{note::VerifierKey, report::Report, verify::TrustedInputs};
+use quorate_audit_verify::{
+    note::{KeyId, VerifierKey},
+    report::Report,
+    verify::TrustedInputs,
+};
 use quorate_database::{IncompatibleData, Schema, private_directory, query_scalar, sqlite};
 use quorate_domain::text::Platform;
 use quorate_model::{
@@ -87,6 +91,12 @@ impl Restore {
         let path = self.work.path().join("temporary");
         let file = archive::create_private(&path)?;
         fs::remove_file(path).map(|()| file)
+    }
+
+    /// The keys that the backup in `source` names as its signers, only to explain a refusal: anybody can name any.
+    #[must_use]
+    pub fn named_signers(source: File) -> Vec<KeyId> {
+        archive::named_signers(source).unwrap_or_default()
     }
 
     /// Checks the backup in `source`, which is not encrypted, and installs it with all access suspended.

@@ -282,12 +282,11 @@ async fn attempt(control: &Control, operator: &Operator, name: &str) -> Result<(
             .add_key(operator)
             .await
             .map(drop),
-        "audit_administration.retire_key" => {
-            control
-                .audit_administration
-                .retire_key(operator, "none")
-                .await
-        }
+        "audit_administration.retire_key" => control
+            .audit_administration
+            .retire_key(operator, "none")
+            .await
+            .map(drop),
         "audit_administration.renew_key" => control
             .audit_administration
             .renew_key(operator)

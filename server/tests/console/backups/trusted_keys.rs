@@ -120,6 +120,28 @@ fn key_file_vouches_for_its_retired_keys() {
 }
 
 #[test]
+fn backup_of_a_retired_key_needs_the_key_that_retire_prints() {
+    let elsewhere = Elsewhere::new();
+    let [site, new] = [""; 2].map(Site::new);
+    elsewhere.token(&site, "old");
+    elsewhere.expect(0, &site, SAVE_ALL);
+    let old = fs::read_to_string(elsewhere.path("keys.txt")).unwrap();
+    elsewhere.expect(0, &site, "quorate audit key add");
+    let retire = format!("quorate audit key retire {old}");
+    let printed = elsewhere.expect(0, &site, &retire);
+    assert!(
+        printed.contains(&old) && printed.contains("leaked"),
+        "{printed}"
+    );
+
+    elsewhere.expect(0, &site, "quorate audit key list > new.txt");
+    let refusal = elsewhere.expect(1, &new, "quorate restore file --key new.txt");
+    assert!(refusal.contains("probably a retired key"), "{refusal}");
+    elsewhere.expect(0, &site, "quorate audit key list >> keys.txt");
+    elsewhere.expect(0, &new, "quorate restore file --key keys.txt");
+}
+
+#[test]
 fn data_directory_is_proved_only_by_its_signing_key() {
     let elsewhere = Elsewhere::new();
     let [site, stranger] = [""; 2].map(Site::new);
