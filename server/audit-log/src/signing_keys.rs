@@ -124,13 +124,10 @@ pub async fn add(log: &Log, operator: &Operator) -> Result<String, LogError> {
 /// Retires a key after it has signed together with the remaining ones. Returns its public key.
 ///
 /// # Errors
-/// `NotFound`, `Invalid` for the only key, `Unavailable`.
+/// `Invalid` for an unknown ID and for the only key, `Unavailable`.
 pub async fn retire(log: &Log, operator: &Operator, id: &str) -> Result<String, LogError> {
     let keys = log.keys.read()?;
-    let named = |key: &SigningKey| key.public().key().to_string() == id;
-    let retired = keys.iter().find(|key| named(key));
-    let retired = retired.map(|key| key.public().to_string());
-    let retired = retired.ok_or_else(|| LogError::not_found("signing key", id))?;
+    let retired = key_with_id(&keys, id)?.to_string();
     if keys.len() == 1 {
         return Err(LogError::invalid(
             "this is the only signing key",
@@ -140,9 +137,31 @@ pub async fn retire(log: &Log, operator: &Operator, id: &str) -> Result<String, 
     // Writes the audit entry, and with it the last checkpoint that both keys sign.
     let text = "Retired a signing key of the audit log.";
     record(log, operator, AuditAction::AuditKeyRetired, text, &retired).await?;
-    let left: Vec<SigningKey> = keys.into_iter().filter(|key| !named(key)).collect();
+    let mut left = keys;
+    left.retain(|key| key.public().to_string() != retired);
     log.keys.write(&left)?;
     Ok(retired)
+}
+
+/// `id` is `name+c74f20a3`, or only its hexadecimal part.
+fn key_with_id<'k>(keys: &'k [SigningKey], id: &str) -> Result<&'k VerifierKey, LogError> {
+    let ids: Vec<String> = keys
+        .iter()
+        .map(|key| key.public().key().to_string())
+        .collect();
+    let suffix = format!("+{id}");
+    let found = keys
+        .iter()
+        .zip(&ids)
+        .find(|(_, known)| known.as_str() == id || known.ends_with(&suffix));
+    found.map(|(key, _)| key.public()).ok_or_else(|| {
+        let hint = if ids.is_empty() {
+            "There is no key. If it is lost, run `quorate audit key renew`.".to_owned()
+        } else {
+            format!("Use one of these IDs: {}", ids.join(", "))
+        };
+        LogError::invalid(format!("no signing key has the ID {id}"), hint)
+    })
 }
 
 /// Replaces lost keys with a new one. No earlier key vouches for it: auditors must receive the new

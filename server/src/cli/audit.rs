@@ -128,7 +128,7 @@ enum KeyCommand {
     },
     /// Add a signing key; the existing keys continue to sign
     Add,
-    /// Retire a key; ID is its ID or its line from `list`
+    /// Retire a key; ID is its line from `list`, or the 8 hexadecimal digits in that line
     Retire {
         /// ID of the key
         id: String,

@@ -330,7 +330,7 @@ impl AuditAdministration {
     /// Retires a key after it has signed together with the remaining ones. Returns its public key.
     ///
     /// # Errors
-    /// `NotFound`, `Invalid` for the only key, `NotAllowed`, `AuditUnavailable`.
+    /// `Invalid` for an unknown ID and for the only key, `NotAllowed`, `AuditUnavailable`.
     pub async fn retire_key(&self, operator: &Operator, id: &str) -> Result<String> {
         self.access
             .require_admin(operator, AuditAction::AuditKeyRetired)

@@ -142,6 +142,22 @@ fn backup_of_a_retired_key_needs_the_key_that_retire_prints() {
 }
 
 #[test]
+fn retire_accepts_the_hexadecimal_part_and_lists_the_ids() {
+    let elsewhere = Elsewhere::new();
+    let site = Site::new("");
+    elsewhere.token(&site, "old");
+    elsewhere.expect(0, &site, SAVE_ALL);
+    let old = fs::read_to_string(elsewhere.path("keys.txt")).unwrap();
+    let hex = old.split('+').nth(1).unwrap();
+    elsewhere.expect(0, &site, "quorate audit key add");
+    let refusal = elsewhere.expect(1, &site, "quorate audit key retire none");
+    assert!(refusal.contains(hex), "{refusal}");
+    elsewhere.expect(0, &site, &format!("quorate audit key retire {hex}"));
+    let left = elsewhere.expect(0, &site, "quorate audit key list");
+    assert!(!left.contains(hex), "{left}");
+}
+
+#[test]
 fn data_directory_is_proved_only_by_its_signing_key() {
     let elsewhere = Elsewhere::new();
     let [site, stranger] = [""; 2].map(Site::new);
