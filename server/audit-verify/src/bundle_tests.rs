@@ -296,7 +296,7 @@ fn accepts_new_key_signed_by_old_key() {
     assert!(
         report
             .to_string()
-            .contains("confirmed by the previous key, at entry 25")
+            .contains("confirmed by the previous key, at entry 24")
     );
     // Without that checkpoint no trusted key vouches for it.
     let alone = bundle_with(&whole, |_| true, &[], &own, &[key(2)]);

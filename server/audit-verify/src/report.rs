@@ -127,8 +127,8 @@ impl Report {
         self.outside.iter().any(|covered| *covered >= size)
     }
 
-    pub(crate) fn record_succession(&mut self, key: String, size: u64) {
-        self.successions.push((key, size));
+    pub(crate) fn record_succession(&mut self, key: String, added_at: u64) {
+        self.successions.push((key, added_at));
     }
 
     pub(crate) fn record_match(&mut self, size: u64, by: &str) {
@@ -150,10 +150,10 @@ impl std::fmt::Display for Report {
         for key in &self.signers {
             writeln!(f, "signed by  {key}")?;
         }
-        for (key, size) in &self.successions {
+        for (key, added_at) in &self.successions {
             writeln!(
                 f,
-                "new key    {key} was confirmed by the previous key, at entry {size}"
+                "new key    {key} was confirmed by the previous key, at entry {added_at}"
             )?;
         }
         if let Some(newest) = self.outside.iter().max() {

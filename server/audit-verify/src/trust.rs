@@ -69,8 +69,11 @@ impl Trust {
             let size = signed.checkpoint.size;
             for next in &self.co_signers {
                 let added_at = report.added_at.get(&next.to_string()).copied().flatten();
-                if added_at.is_some_and(|seq| seq <= size) && !self.keys.contains(next) {
-                    report.record_succession(next.key().to_string(), size);
+                if let Some(seq) = added_at
+                    && seq <= size
+                    && !self.keys.contains(next)
+                {
+                    report.record_succession(next.key().to_string(), seq);
                     self.keys.push(next.clone());
                 }
             }
