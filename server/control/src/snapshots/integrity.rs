@@ -61,6 +61,8 @@ struct FileCheck {
 pub(super) struct FileChecks {
     checked: Mutex<BTreeMap<PathBuf, FileCheck>>,
     locks: Mutex<BTreeMap<ClusterName, Arc<tokio::sync::Mutex<()>>>>,
+    /// The copies that the next inventory reads even if they seem unchanged: the snapshot's ID, and the storage.
+    suspect_copies: Mutex<BTreeSet<(String, String)>>,
 }
 
 impl FileChecks {
@@ -78,7 +80,20 @@ impl FileChecks {
         lock.lock_owned().await
     }
 
-    /// For a file that Quorate has removed.
+    /// The IDs of those `snapshots` whose copy in `storage` must be read.
+    pub(super) fn suspects(&self, snapshots: &[Snapshot], storage: &str) -> BTreeSet<String> {
+        let suspect = self.suspect_copies.lock();
+        let ids = snapshots.iter().map(|snapshot| snapshot.id.clone());
+        ids.filter(|id| suspect.contains(&(id.clone(), storage.to_owned())))
+            .collect()
+    }
+
+    pub(super) fn clear_suspects(&self, ids: &BTreeSet<String>, storage: &str) {
+        let mut suspect = self.suspect_copies.lock();
+        suspect.retain(|(id, name)| name != storage || !ids.contains(id));
+    }
+
+    /// For a file that Quorate has removed, or must read again.
     pub(super) fn forget(&self, file: &Path) {
         self.checked.lock().remove(file);
     }
@@ -208,6 +223,22 @@ impl Snapshots {
         self.snapshot_table.0.shared.is_some() && snapshot.copies.iter().any(has_arrived)
     }
 
+    /// After a loss in the place `lost_in`, a restore depends on the other places, so they are read now.
+    pub(super) fn check_other_places(&self, snapshot: &Snapshot, lost_in: &str) {
+        if lost_in != DATA_DIRECTORY_COPY
+            && let Some(file) = &snapshot.file
+        {
+            self.file_checks.forget(file);
+        }
+        for copy in &snapshot.copies {
+            if copy.state == CopyState::Stored && copy.storage != lost_in {
+                let suspect = (snapshot.id.clone(), copy.storage.clone());
+                self.file_checks.suspect_copies.lock().insert(suspect);
+                self.tidy_request.notify_one();
+            }
+        }
+    }
+
     /// `loss`: the state of the file and the error, or `None` if nothing is lost.
     async fn save_loss(
         &self,
@@ -229,6 +260,7 @@ impl Snapshots {
             .set_lost_file(&snapshot.id, copy)
             .await?;
         if before.is_none() {
+            self.check_other_places(snapshot, DATA_DIRECTORY_COPY);
             let text = format!(
                 "The snapshot of {} taken at {} is missing or damaged in {DATA_DIRECTORY_COPY}.",
                 snapshot.cluster,

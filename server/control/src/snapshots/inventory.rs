@@ -39,6 +39,8 @@ struct Inventory<'a> {
     keys: Vec<VerifierKey>,
     now: Timestamp,
     reading: Reading,
+    /// The IDs of the snapshots that are lost in another place. Their objects are read in any case.
+    suspects: BTreeSet<String>,
 }
 
 /// What has to change in the rows.
@@ -85,6 +87,7 @@ impl Snapshots {
             keys: signing_keys::trusted(&self.core.log).await?,
             now: self.core.now(),
             reading,
+            suspects: self.file_checks.suspects(&rows, &settings.name),
         };
         let mut differences = inventory.compare(&rows, &listed).await;
         let keep = rules.settings.keep_rules(rules.scope.get(), inventory.name);
@@ -101,7 +104,17 @@ impl Snapshots {
         table.delete(&differences.gone).await?;
         table.insert(&differences.found).await?;
         table.update_copies(&differences.copies).await?;
+        for (id, copy) in &differences.copies {
+            if copy.state.is_lost()
+                && let Some(row) = rows.iter().find(|row| row.id == *id)
+                && row.has_copy(inventory.name, CopyState::Stored)
+            {
+                self.check_other_places(row, inventory.name);
+            }
+        }
         let Some(error) = differences.error else {
+            self.file_checks
+                .clear_suspects(&inventory.suspects, inventory.name);
             self.unlisted.lock().remove(&key);
             return Ok(Some(inventory.storage));
         };
@@ -169,7 +182,8 @@ impl Inventory<'_> {
             let is_due = self.reading == Reading::AlsoUnread
                 && !is_foreign
                 && copy.is_some_and(|copy| copy.unread);
-            if (is_due || !is_unchanged) && Uuid::try_parse(&name.id).is_ok() {
+            let is_suspect = self.suspects.contains(&name.id);
+            if (is_due || is_suspect || !is_unchanged) && Uuid::try_parse(&name.id).is_ok() {
                 reads.push(async move { (name, row, self.read(name, row).await) });
             }
         }
@@ -211,7 +225,7 @@ impl Inventory<'_> {
         };
         // An upload has read it back a moment ago.
         let is_uploaded = matches!(copy.state, CopyState::Pending | CopyState::Stored);
-        if !is_uploaded || copy.fingerprint.is_some() {
+        if !is_uploaded || copy.fingerprint.is_some() || self.suspects.contains(&row.id) {
             self.storage.verify_object(&stored.manifest).await?;
         }
         Ok((stored, false))

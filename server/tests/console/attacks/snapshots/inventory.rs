@@ -237,3 +237,23 @@ async fn link_in_place_of_a_snapshot_is_reported() {
     assert!(lost_issue(&server).await.is_some());
     server.stop().await;
 }
+
+fn local_file(machine: &Machine, id: &str) -> std::path::PathBuf {
+    let name = format!("snapshots/{CLUSTER}-{id}.snap");
+    machine.site.data().join(name)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_file_leads_to_a_check_of_its_copy() {
+    let machine = Machine::new();
+    let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
+    let id = server.take().await;
+    let object = machine.object(&id, "snap");
+    fs::write(&object, fs::read(&object).unwrap().to_ascii_uppercase()).unwrap();
+    fs::remove_file(local_file(&machine, &id)).unwrap();
+    wait::until("the damage is noticed", wait::DEFAULT, async || {
+        server.states().await == ["damaged"]
+    })
+    .await;
+    server.stop().await;
+}
