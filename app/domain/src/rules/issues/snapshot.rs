@@ -50,7 +50,8 @@ pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>
         if places.iter().any(|place| place == DATA_DIRECTORY_COPY) {
             steps.push(text::check_data_directory());
         }
-        let statement = text::snapshots_lost(snapshots.lost, &snapshots.lost_in, steps);
+        let is_any_left = status.memory.last_snapshot_at.is_some();
+        let statement = text::snapshots_lost(snapshots.lost, places, is_any_left, steps);
         add(IssueCode::SnapshotLost, statement);
     } else if let Some((storage, why)) = snapshots
         .unlisted
@@ -146,6 +147,21 @@ mod tests {
             IssueCode::SnapshotSmall,
         ];
         assert_eq!(codes(&state), expected);
+    }
+
+    #[test]
+    fn loss_of_the_last_snapshot_says_that_none_is_left() {
+        let mut state = TestCluster::voters(3).state();
+        let observation = state.observation.as_ref();
+        let now = observation.map(|observation| observation.taken_at);
+        let now = now.unwrap_or_default();
+        state.memory.snapshots.lost = 1;
+        state.memory.snapshots.lost_in = vec!["backups".to_owned()];
+        for (newest, start) in [(Some(now), ""), (None, "No usable snapshot is left: ")] {
+            state.memory.last_snapshot_at = newest;
+            let expected = format!("{start}1 snapshot is missing or damaged in backups.");
+            assert_eq!(render(&state, now).issues[0].text, expected);
+        }
     }
 
     const DAY_MS: u64 = 24 * 3_600_000;

@@ -29,14 +29,24 @@ pub fn repair_storage(config_file: Option<&str>) -> NextStep {
 }
 
 #[must_use]
-pub fn snapshots_lost(count: u64, storages: &[String], next_steps: Vec<NextStep>) -> Statement {
+pub fn snapshots_lost(
+    count: u64,
+    storages: &[String],
+    is_any_left: bool,
+    next_steps: Vec<NextStep>,
+) -> Statement {
+    let none_left = if is_any_left {
+        ""
+    } else {
+        "No usable snapshot is left: "
+    };
     let snapshots = if count == 1 {
         "snapshot is"
     } else {
         "snapshots are"
     };
     let text = format!(
-        "{count} {snapshots} missing or damaged in {}.",
+        "{none_left}{count} {snapshots} missing or damaged in {}.",
         listed(storages)
     );
     Statement::new(text, next_steps)
