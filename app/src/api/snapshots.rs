@@ -64,7 +64,9 @@ pub enum SnapshotCheck {
     Held,
     /// No key of this installation has signed it.
     Foreign,
-    /// Its file or a copy is missing or damaged.
+    /// Its file on the server is missing or damaged, and no copy in a storage is.
+    FileLost,
+    /// A copy in a storage is missing or damaged.
     Lost,
 }
 
@@ -168,13 +170,16 @@ impl RestoreTestRow {
 
 #[cfg(feature = "ssr")]
 fn rows(snapshots: Vec<quorate_control::Snapshot>) -> Vec<SnapshotRow> {
-    use quorate_model::CopyState;
+    use quorate_model::{CopyState, DATA_DIRECTORY_COPY};
 
     let rows = snapshots.into_iter().filter_map(|snapshot| {
+        let lost = || snapshot.copies.iter().filter(|copy| copy.state.is_lost());
         let check = if snapshot.foreign {
             SnapshotCheck::Foreign
-        } else if snapshot.copies.iter().any(|copy| copy.state.is_lost()) {
+        } else if lost().any(|copy| copy.storage != DATA_DIRECTORY_COPY) {
             SnapshotCheck::Lost
+        } else if lost().next().is_some() {
+            SnapshotCheck::FileLost
         } else if !snapshot.exists() {
             // Retention has deleted it.
             return None;

@@ -116,9 +116,23 @@ const fn issue_tag(code: IssueCode) -> Option<TagLabel> {
         IssueCode::SnapshotLate => Some(TagLabel::new(Tone::Warn, words::LATE)),
         IssueCode::SnapshotFails => Some(TagLabel::new(Tone::Bad, words::FAILED)),
         IssueCode::SnapshotSmall => Some(TagLabel::new(Tone::Bad, words::SMALL)),
-        IssueCode::SnapshotLost => Some(TagLabel::new(Tone::Bad, words::LOST)),
+        IssueCode::SnapshotLost => Some(TagLabel::new(Tone::Warn, words::LOST)),
         IssueCode::SnapshotUnencrypted => Some(TagLabel::new(Tone::Bad, words::NEEDS_KEY)),
         _ => None,
+    }
+}
+
+/// Red only if nothing can be restored. `snapshot` is `None` for a cluster that has none left.
+fn loss_tag(snapshot: Option<&SnapshotRow>) -> TagLabel {
+    let left = snapshot.filter(|snapshot| {
+        snapshot.is_file
+            || !snapshot.stored_in.is_empty()
+            || snapshot.check == SnapshotCheck::InCluster
+    });
+    match left.map(|snapshot| snapshot.check) {
+        None => TagLabel::new(Tone::Bad, words::ALL_COPIES_LOST),
+        Some(SnapshotCheck::FileLost) => TagLabel::new(Tone::Warn, words::FILE_LOST),
+        Some(_) => TagLabel::new(Tone::Warn, words::OTHER_COPY_LOST),
     }
 }
 
@@ -170,6 +184,10 @@ fn sentence(clusters: &[ListedCluster], overview: &SnapshotOverview) -> (String,
         };
         let restorable = clusters.iter().filter(is_restorable).count();
         statement = words::restorable(restorable, clusters.len());
+    }
+    let has_loss = |cluster: &ListedCluster| cluster.issue == Some(IssueCode::SnapshotLost);
+    if snapshots.is_empty() && clusters.iter().any(has_loss) {
+        words::NO_SNAPSHOT_LEFT.clone_into(&mut statement);
     }
     let issues = words::issues(&issues);
     (statement, format!("{rest} {issues}").trim().to_owned())
@@ -262,7 +280,10 @@ fn newest_table(clusters: &[ListedCluster], overview: &SnapshotOverview) -> AnyV
         let test = test
             .map(|test| restore_tests::cell(test, snapshot))
             .into_any();
-        let issue = cluster.issue.and_then(issue_tag);
+        let issue = match cluster.issue {
+            Some(IssueCode::SnapshotLost) => Some(loss_tag(snapshot)),
+            other => other.and_then(issue_tag),
+        };
         let next = next_run(overview, name).map(moment).into_any();
         match snapshot {
             Some(snapshot) => {
@@ -273,11 +294,10 @@ fn newest_table(clusters: &[ListedCluster], overview: &SnapshotOverview) -> AnyV
                 [link, taken, size, trend, stored, check, test, next, actions]
             }
             None => {
-                let taken = match cluster.issue {
-                    Some(IssueCode::SnapshotLost) => words::NONE_LEFT,
-                    _ => words::NEVER,
-                };
-                let never = tag(TagLabel::new(Tone::Warn, taken));
+                let never = tag(match cluster.issue {
+                    Some(IssueCode::SnapshotLost) => TagLabel::new(Tone::Bad, words::NONE_LEFT),
+                    _ => TagLabel::new(Tone::Warn, words::NEVER),
+                });
                 let check = issue.map(tag).into_any();
                 let [size, trend, stored] = std::array::from_fn(|_| ().into_any());
                 [link, never, size, trend, stored, check, test, next, actions]
@@ -389,7 +409,7 @@ fn details(snapshot: &SnapshotRow) -> [AnyView; 4] {
         SnapshotCheck::Unread => TagLabel::new(Tone::Plain, words::SIGNED),
         SnapshotCheck::Held => TagLabel::new(Tone::Plain, words::HELD),
         SnapshotCheck::Foreign => TagLabel::new(Tone::Warn, words::FOREIGN),
-        SnapshotCheck::Lost => TagLabel::new(Tone::Bad, words::LOST),
+        SnapshotCheck::FileLost | SnapshotCheck::Lost => loss_tag(Some(snapshot)),
     };
     let place = match snapshot.check {
         SnapshotCheck::InCluster => words::IN_THE_CLUSTER.to_owned(),

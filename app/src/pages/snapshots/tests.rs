@@ -229,3 +229,25 @@ fn row_shows_only_the_test_of_its_own_snapshot() {
     assert!(!other.contains(words::PASSED), "{other}");
     assert!(other.contains(words::NOT_TESTED), "{other}");
 }
+
+#[test]
+fn loss_names_its_place_and_is_red_only_if_nothing_is_left() {
+    let mut row = snapshot("s-1", "blue", 10, false);
+    row.check = SnapshotCheck::FileLost;
+    row.stored_in = vec!["backups".to_owned()];
+    let label = loss_tag(Some(&row));
+    assert!(matches!(label.tone, Tone::Warn));
+    assert_eq!(label.text, words::FILE_LOST);
+    row.stored_in.clear();
+    assert!(matches!(loss_tag(Some(&row)).tone, Tone::Bad));
+
+    let mut clusters = clusters(&[sample::healthy("blue")]);
+    clusters[0].issue = Some(IssueCode::SnapshotLost);
+    let overview = SnapshotOverview::default();
+    assert_eq!(sentence(&clusters, &overview).0, words::NO_SNAPSHOT_LEFT);
+    let html = html(|| newest_table(&clusters, &overview));
+    assert!(
+        html.contains(words::NONE_LEFT) && !html.contains("tone-warn"),
+        "{html}"
+    );
+}
