@@ -82,6 +82,36 @@ async fn digest(file: PathBuf) -> std::io::Result<Digest> {
         .unwrap_or_else(|_| Err(std::io::ErrorKind::Other.into()))
 }
 
+/// Why the server cannot hand out the file of a listed snapshot. `loss` is `None` if the file is not lost: retention
+/// has deleted it, or this machine never had it.
+fn file_unavailable(snapshot: &Snapshot, loss: Option<CopyState>) -> ControlError {
+    let cause = match loss {
+        Some(CopyState::Damaged) => "the file of this snapshot on the server is damaged",
+        Some(_) => "the file of this snapshot is missing on the server",
+        None => "the server keeps no file of this snapshot",
+    };
+    let copies = snapshot.copies.iter();
+    let stored = copies.filter(|copy| copy.state == CopyState::Stored);
+    let stored: Vec<&str> = stored.map(|copy| copy.storage.as_str()).collect();
+    let (what, hint) = if stored.is_empty() {
+        (
+            format!("{cause}, and no storage has a good copy"),
+            "Use another snapshot, or take a new one.",
+        )
+    } else {
+        let storages = quorate_domain::text::listed(&stored);
+        (
+            format!("{cause}, but the snapshot is stored in {storages}"),
+            "To get it from there, run `quorate snapshot fetch ID --out FILE` on the server.",
+        )
+    };
+    if loss == Some(CopyState::Damaged) {
+        ControlError::invalid(what, hint)
+    } else {
+        ControlError::NoSnapshotFile { what, hint }
+    }
+}
+
 /// Snapshots taken through Quorate.
 #[derive(Clone)]
 pub struct Snapshots {
@@ -278,7 +308,7 @@ impl Snapshots {
     /// Path of the verified file, and its cluster. Records the download in the audit log first.
     ///
     /// # Errors
-    /// `NotAllowed`, `NotFound`, `Invalid` (the file no longer matches its digest),
+    /// `NotAllowed`, `NotFound`, `Invalid` (the file no longer matches its digest), `NoSnapshotFile`,
     /// `StepUpNeeded`, `AuditUnavailable`.
     pub async fn file(
         &self,
@@ -313,21 +343,22 @@ impl Snapshots {
         if !self.is_allowed(operator, download, &snapshot.cluster) {
             return Err(refuse(Some(&snapshot.cluster)).await);
         }
-        let changed = || {
-            ControlError::invalid(
-                "the file of this snapshot has changed since it was verified",
-                "Take a new snapshot, and find out what changed the file in the data directory.",
-            )
-        };
-        let is_damaged = snapshot
-            .lost_file()
-            .is_some_and(|lost| lost.state == CopyState::Damaged);
         let file = match self.file_to_hand_out(&snapshot) {
             Some(file) if snapshot.here => file.to_owned(),
             _ => match self.stage_stored(&snapshot).await? {
                 Some(staged) => staged,
-                None if is_damaged => return Err(changed()),
-                None => return Err(missing()),
+                // The cluster keeps it, or it is foreign.
+                None if snapshot.sha256.is_none() => return Err(missing()),
+                None if snapshot.here => {
+                    return Err(ControlError::NoSnapshotFile {
+                        what: "the file of this snapshot is not encrypted yet".to_owned(),
+                        hint: "Try again in a minute. If this lasts, read the log of Quorate.",
+                    });
+                }
+                None => {
+                    let loss = snapshot.lost_file().map(|lost| lost.state);
+                    return Err(file_unavailable(&snapshot, loss));
+                }
             },
         };
         let action = ProtectedAction::Download {
@@ -335,9 +366,13 @@ impl Snapshots {
             snapshot: id.to_owned(),
         };
         let evidence = self.step_up.require(operator, &action, proof).await?;
-        let found = digest(file.clone()).await.map_err(|_| missing())?;
-        if snapshot.file_digest() != Some(found) {
-            return Err(changed());
+        let loss = match digest(file.clone()).await {
+            Ok(found) => (snapshot.file_digest() != Some(found)).then_some(CopyState::Damaged),
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Some(CopyState::Missing),
+            Err(_) => Some(CopyState::Damaged),
+        };
+        if loss.is_some() {
+            return Err(file_unavailable(&snapshot, loss));
         }
         let text = format!(
             "The snapshot of {} taken at {} was downloaded.",

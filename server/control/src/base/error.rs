@@ -58,6 +58,9 @@ pub enum ControlError {
     Blocked { preview: Box<StopPreview> },
     #[error("{what}")]
     WrongState { what: String, hint: &'static str },
+    /// The snapshot is listed, but the server has no file to hand out.
+    #[error("{what}")]
+    NoSnapshotFile { what: String, hint: &'static str },
     #[error("new members are not allowed at {address}")]
     AddressNotAllowed { address: String, hint: String },
     #[error("this change is not waiting for approval: it is {}", crate::wording::change_state(*state))]
@@ -242,6 +245,7 @@ impl ControlError {
                 .to_owned(),
             ),
             Self::WrongState { hint, .. } => (409, "wrong-state", (*hint).to_owned()),
+            Self::NoSnapshotFile { hint, .. } => (404, "snapshot-gone", (*hint).to_owned()),
             Self::AddressNotAllowed { hint, .. } => (422, "address-not-allowed", hint.clone()),
             Self::NotWaiting { .. } => (
                 409,

@@ -257,3 +257,26 @@ async fn lost_file_leads_to_a_check_of_its_copy() {
     .await;
     server.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn download_of_a_lost_file_names_the_cause_and_the_stored_copy() {
+    let machine = Machine::new();
+    let server = machine.start(&scheduled_storage("backups", KEEP_TWO)).await;
+    let id = server.take().await;
+    let assert_refused = async |cause: &str| {
+        let path = format!("/api/v1/snapshots/{id}/content");
+        let request = server.console.running.get(&path);
+        let response = request.bearer_auth(&server.console.admin).send().await;
+        let problem = response.unwrap().text().await.unwrap();
+        for expected in [cause, "stored in backups", "quorate snapshot fetch"] {
+            assert!(problem.contains(expected), "{expected}: {problem}");
+        }
+    };
+    fs::write(local_file(&machine, &id), "something else").unwrap();
+    assert_refused("is damaged").await;
+    fs::remove_file(local_file(&machine, &id)).unwrap();
+    // A list waits for the check of changed files.
+    server.snapshots().await;
+    assert_refused("is missing").await;
+    server.stop().await;
+}
