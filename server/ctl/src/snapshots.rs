@@ -9,7 +9,7 @@ use quorate_api::{
     endpoints::{ListHeldSnapshots, ListSnapshots, ReleaseSnapshots},
 };
 use quorate_domain::text;
-use quorate_model::{CopyState, HeldSnapshots, RestoreTest, figures::size};
+use quorate_model::{CopyState, DATA_DIRECTORY_COPY, HeldSnapshots, RestoreTest, figures::size};
 
 use crate::{
     error::CtlError,
@@ -187,11 +187,17 @@ fn test_result(test: &RestoreTest) -> String {
 
 /// Where a snapshot is complete. The state follows a storage that should have it too.
 fn locations(snapshot: &SnapshotResponse) -> String {
-    let here = snapshot.here.then(|| "server".to_owned());
+    const SERVER: &str = "server";
+    let here = snapshot.here.then(|| SERVER.to_owned());
     let copies = snapshot.copies.iter().filter_map(|copy| match copy.state {
         CopyState::Stored => Some(copy.storage.clone()),
         CopyState::Pending | CopyState::Missing | CopyState::Damaged => {
-            Some(format!("{} ({})", copy.storage, cell(&copy.state)))
+            let place = if copy.storage == DATA_DIRECTORY_COPY {
+                SERVER
+            } else {
+                copy.storage.as_str()
+            };
+            Some(format!("{place} ({})", cell(&copy.state)))
         }
         CopyState::Deleting | CopyState::Deleted => None,
     });

@@ -115,7 +115,7 @@ async fn damaged_or_deleted_file_is_an_issue_and_is_not_restored() {
         assert!(view["last_snapshot_at"].is_null(), "{view}");
         let (_, listed) = program.ctl(&["snapshots", "real"]).await;
         assert!(
-            listed.contains("(damaged)") && listed.contains("(missing)"),
+            listed.contains("server (damaged)") && listed.contains("server (missing)"),
             "{listed}"
         );
         assert!(!listed.contains(" yes "), "{listed}");
