@@ -67,8 +67,8 @@ impl Snapshots {
         let source = self.file_to_hand_out(snapshot).zip(snapshot.manifest());
         let (file, manifest) = source.ok_or("the file of the snapshot is not available")?;
         if self.is_refused(snapshot, storage) {
-            let why = "it has all data in plain text, so a schedule with this storage needs \
-                       encrypt_to or allow_unencrypted";
+            let why = "the snapshot has all data in plain text, so a schedule with this storage \
+                       needs encrypt_to or allow_unencrypted";
             return Err(why.to_owned());
         }
         let sign = |text: &str| self.sign(text);
@@ -182,7 +182,7 @@ pub(super) fn describe_copies(copies: &[SnapshotCopy]) -> String {
             .as_deref()
             .unwrap_or("the attempt was interrupted");
         let more = format!(
-            " Not stored in {} yet, Quorate tries again: {}.",
+            " Not stored in {} yet: {}. Quorate tries again.",
             copy.storage,
             crate::wording::clause(error)
         );
@@ -353,7 +353,7 @@ fn deletion(snapshot: &Snapshot, storage: &str) -> Draft {
 
 fn failed_deletion(snapshot: &Snapshot, storage: &str, error: &str) -> Draft {
     let text = format!(
-        "Could not delete the snapshot of {} taken at {} from {storage}, Quorate tries again: {}.",
+        "Could not delete the snapshot of {} taken at {} from {storage}: {}. Quorate tries again.",
         snapshot.cluster,
         snapshot.at.in_words(),
         crate::wording::clause(error)
