@@ -340,6 +340,15 @@ impl ControlError {
         }
     }
 
+    /// Refuses a confirmation. `evidence` often begins with the name of a member. The full stop makes it a
+    /// sentence, whose first letter pages leave as it is.
+    pub(crate) fn contradicted(evidence: &str, hint: &'static str) -> Self {
+        Self::WrongState {
+            what: format!("{}.", crate::wording::clause(evidence)),
+            hint,
+        }
+    }
+
     pub(crate) fn not_found(what: &'static str, name: &str) -> Self {
         Self::NotFound {
             what,

@@ -307,10 +307,10 @@ impl Plans {
                 .contradiction(own, Sighting::against_restart)
                 .await
         {
-            return Err(ControlError::WrongState { what, hint });
+            return Err(ControlError::contradicted(&what, hint));
         }
         if let Some(what) = facts.contradiction(plan).await {
-            return Err(ControlError::WrongState { what, hint });
+            return Err(ControlError::contradicted(&what, hint));
         }
         if is_restart {
             let id = &own.ok_or_else(not_possible)?.id;

@@ -176,10 +176,10 @@ impl Maintenances {
         if let Some(open) = self.current(id).filter(|_| how.confirm && !how.force)
             && let Some(what) = self.contradiction(&open, Sighting::against_return).await
         {
-            return Err(ControlError::WrongState {
-                what,
-                hint: "Nothing was confirmed. Repeat this once the member runs. If it will not return, replace it.",
-            });
+            return Err(ControlError::contradicted(
+                &what,
+                "Nothing was confirmed. Repeat this once the member runs. If it will not return, replace it.",
+            ));
         }
         let service = self.clone();
         let caller = operator.clone();

@@ -53,8 +53,11 @@ async fn assert_contradicted(fixture: &Fixture, plan: &Plan, task: fn(&Task) -> 
     let decision = Decision::default();
     let plans = &fixture.control.plans;
     let refused = plans.confirm(&fixture.ada, &plan.id, None, &decision).await;
-    let is_explained =
-        matches!(&refused, Err(ControlError::WrongState { what, .. }) if what.contains(words));
+    // Without the full stop, pages would raise the first letter of the member's name.
+    let is_explained = matches!(
+        &refused,
+        Err(ControlError::WrongState { what, .. }) if what.contains(words) && what.ends_with('.')
+    );
     assert!(is_explained, "{refused:?}");
     assert_eq!(plans::current(fixture, plan).await.current().unwrap().0, at);
 }
