@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 use quorate_model::Problem;
 
-use super::change_dialog::checks::checks;
+use super::{change_dialog::checks::checks, unbroken::prose};
 use crate::words::{REQUEST, actions as words, sentence};
 
 /// A warning with its advice.
@@ -12,7 +12,7 @@ pub fn warning(title: &str, hint: &str) -> AnyView {
     view! {
         <div class="notice tone-warn" role="alert">
             <p class="notice-title"><strong>{title.to_owned()}</strong></p>
-            <p>{hint.to_owned()}</p>
+            <p>{prose(hint)}</p>
         </div>
     }
     .into_any()
@@ -39,9 +39,22 @@ pub fn problem_notice(problem: &Problem, after: Option<&'static str>) -> AnyView
             {problem.detail.clone().map(|detail| view! { <p>{detail}</p> })}
             {(!moved.is_empty()).then(|| view! { <ul aria-label=words::WHAT_MOVED>{moved}</ul> })}
             {(!problem.checks.is_empty()).then(|| checks(&problem.checks))}
-            <p>{problem.hint.clone()}</p>
+            <p>{prose(&problem.hint)}</p>
             {request}
         </div>
     }
     .into_any()
+}
+
+#[cfg(all(test, feature = "ssr"))]
+mod tests {
+    use super::*;
+    use crate::rendered::html;
+
+    #[test]
+    fn command_in_a_hint_is_code() {
+        let problem = Problem::new(409, "wrong-state", "e2 still runs.", "Run `quorate`.");
+        let html = html(move || problem_notice(&problem, None));
+        assert!(html.contains("<code>quorate</code>"), "{html}");
+    }
 }

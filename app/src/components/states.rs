@@ -4,6 +4,7 @@ use leptos::prelude::*;
 use leptos_router::hooks::use_location;
 use quorate_model::Problem;
 
+use super::unbroken::prose;
 use crate::words;
 
 /// An empty list that is not an error: what it means, and what to do.
@@ -32,7 +33,7 @@ pub fn ErrorState(problem: Problem) -> impl IntoView {
         <div class="blank blank-error" role="alert">
             <p class="blank-title">{words::sentence(&problem.title)}</p>
             {problem.detail.map(|detail| view! { <p class="blank-detail">{detail}</p> })}
-            <p class="blank-hint">{problem.hint}</p>
+            <p class="blank-hint">{prose(&problem.hint)}</p>
             {request}
         </div>
     }
