@@ -200,6 +200,8 @@ mod full {
         let id = newest(&ctl).await["id"].as_str().unwrap().to_owned();
         let shown = ctl.expect(0, &format!("plan show {id}")).await;
         assert_eq!(shown.matches("[skipped]").count(), 2, "{shown}");
+        let listed = ctl.expect(0, "plans").await;
+        assert!(listed.contains("(2 steps skipped)"), "{listed}");
     }
 
     #[tokio::test(flavor = "multi_thread")]

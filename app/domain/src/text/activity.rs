@@ -117,8 +117,8 @@ fn words(event: &Event) -> Words {
             ..
         } => {
             let (tone, what) = plan_state(*state, *was_paused, *lasted_ms);
-            let outcome = outcome.iter().filter(|_| *state != PlanState::Succeeded);
-            let details = outcome.cloned().chain(cause_parts(cause)).collect();
+            // Also after a success: only the outcome names the steps that were skipped.
+            let details = outcome.iter().cloned().chain(cause_parts(cause)).collect();
             let title = title
                 .strip_suffix(&format!(" in {cluster}"))
                 .unwrap_or(title.as_str());

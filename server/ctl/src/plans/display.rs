@@ -16,7 +16,7 @@ pub fn print_list(plans: &[PlanResponse]) {
         row![
             plan.created_at,
             plan.id,
-            plan.state,
+            listed_state(plan),
             plan.cluster,
             plan.title,
             requester
@@ -24,6 +24,20 @@ pub fn print_list(plans: &[PlanResponse]) {
     });
     output::table_of(REQUEST_HEADING, rows);
     plans.iter().for_each(print_how_to_start);
+}
+
+/// `succeeded (2 steps skipped)`
+fn listed_state(plan: &PlanResponse) -> String {
+    let state = cell(&plan.state);
+    match plan.steps.iter().filter(|step| is_skipped(step)).count() {
+        0 => state,
+        1 => format!("{state} (1 step skipped)"),
+        count => format!("{state} ({count} steps skipped)"),
+    }
+}
+
+fn is_skipped(step: &PlanStepResponse) -> bool {
+    step.skipped == Some(true) || is_skipped_snapshot(step)
 }
 
 pub fn step_text(step: &PlanStepResponse) -> String {
@@ -76,7 +90,7 @@ fn print_how_to_start(plan: &PlanResponse) {
 /// Prints the outline of a plan, with the state of each step.
 pub fn print_steps(plan: &PlanResponse) {
     Outline::of_plan(plan, |step| {
-        if step.skipped == Some(true) || is_skipped_snapshot(step) {
+        if is_skipped(step) {
             format!("[skipped] {}", step_text(step))
         } else {
             format!("[{}] {}", cell(&step.state), step_text(step))

@@ -264,6 +264,17 @@ fn plan_is_one_row_and_trouble_stays_outside() {
 }
 
 #[test]
+fn finished_plan_names_its_skipped_steps() {
+    let skipped = "Step 2 was skipped: Restart n2";
+    let mut finished = plan(PlanState::Succeeded);
+    if let EventKind::Plan { outcome, .. } = &mut finished {
+        *outcome = Some(format!("{skipped}. All other steps are done."));
+    }
+    let item = text::activity_item(&events(vec![(60, true, finished)])[0]);
+    assert!(item.detail.contains(skipped), "{item:?}");
+}
+
+#[test]
 fn events_read_as_sentences() {
     let table = [
         (
