@@ -65,7 +65,7 @@ impl Script {
     #[must_use]
     pub fn hint(&self) -> &str {
         if self.has_placeholder() {
-            "First replace each REPLACE_WITH_… in it. Quorate fills in what [clusters.hosts] describes, but no reported name that could be harmful there."
+            "First replace each REPLACE_WITH_… in it. To have Quorate fill them in, describe the hosts under [clusters.hosts]. Names with unusual characters are never filled in."
         } else {
             self.hint
         }
