@@ -146,16 +146,6 @@ impl Builder {
         self.actions.extend(calls);
     }
 
-    /// Keeps the values, and replaces all calls.
-    pub fn with_only(self, calls: &[&'static str]) -> Self {
-        Self {
-            checks: Vec::new(),
-            actions: calls.to_vec(),
-            is_check: false,
-            ..self
-        }
-    }
-
     /// The text for `sh -c`, which keeps its standard input.
     pub fn text(&self) -> String {
         self.text_for("")

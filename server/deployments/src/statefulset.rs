@@ -25,7 +25,7 @@ pub(crate) fn script(task: &MachineTask, target: &Target<'_>, set: &StatefulSet)
     if let MachineAction::Unseal { migrates } = task.action
         && !task.is_check
     {
-        return unseal(parts, task, target, set, migrates);
+        return unseal(parts.pod, task, target, set, migrates);
     }
     let Some((checks, actions)) = calls(&task.action) else {
         return task::unsupported();
@@ -291,9 +291,20 @@ fn own_address(task: &MachineTask, target: &Target<'_>) -> String {
     )
 }
 
-/// One call of kubectl, which gets the terminal. In another context, it would give the keys to another cluster.
+/// In another context, the keys would go to another cluster. People repeat the command for each key, and get it in
+/// notifications, so it stays one line.
+fn unseal_guard(set: &StatefulSet, uid: &str) -> String {
+    format!(
+        r#"{{ test "$(kubectl --namespace {} get statefulset {} --output jsonpath={{.metadata.uid}})" = {} || ! echo "Error: This is not the StatefulSet that Quorate has inspected. Check the context of kubectl."; }} && "#,
+        Reported::name(&set.namespace),
+        Reported::name(&set.name),
+        Reported::name(uid),
+    )
+}
+
+/// One call of kubectl, which gets the terminal.
 fn unseal(
-    Parts { client, mut pod }: Parts,
+    mut pod: Builder,
     task: &MachineTask,
     target: &Target<'_>,
     set: &StatefulSet,
@@ -319,16 +330,16 @@ fn unseal(
     };
     let layout = installation(target).and_then(|found| found.pod.as_ref());
     let container = layout.map(|layout| format!(" --container {}", quoted(&layout.container)));
-    let exec = format!(
-        "kubectl --namespace {} exec -it {}{} -- {command}",
+    // The runner has checked the context already.
+    let guard = installation(target)
+        .and_then(Installation::stateful_set_uid)
+        .filter(|_| !target.is_inspected)
+        .map(|uid| unseal_guard(set, uid));
+    Script::line(format!(
+        "{}kubectl --namespace {} exec -it {}{} -- {command}",
+        guard.unwrap_or_default(),
         Reported::name(&set.namespace),
         Reported::name(&set.pod_of(&task.member.host).unwrap_or_default()),
         container.unwrap_or_default(),
-    );
-    if target.is_inspected {
-        return Script::line(exec);
-    }
-    // The other checks could refuse a pod that only needs its keys.
-    let guard = client.with_only(&["read_uid", "require_known_set"]).build();
-    Script::line(format!("{{ {}\n}} && {exec}", guard.paste()))
+    ))
 }

@@ -41,10 +41,6 @@ END
   [ -n "$MOUNT" ] || fail "The container $CONTAINER has no volume $VOLUME. $REMEDY"
 }
 
-read_uid() {
-  SET_UID=$(of_set '{.metadata.uid}')
-}
-
 read_pod() {
   status=".status.containerStatuses[?(@.name==\"$CONTAINER\")]"
   found=$(namespaced get pod "$POD" --ignore-not-found --output "jsonpath={.metadata.uid}|{.metadata.deletionTimestamp}|{.spec.nodeName}|{$status.containerID}|{$status.state.running.startedAt}|{$status.state.waiting.reason}|{.metadata.labels.controller-revision-hash}") || exit

@@ -93,7 +93,6 @@ fn in_pod(job: &str, pod: &str, action: Action) -> MachineTask {
 #[test]
 fn script_needs_the_saved_uid_or_a_typed_context() {
     let stop = in_pod("undo-1", "bao-0", Action::KeepOff);
-    let unseal = in_pod("", "bao-0", Action::Unseal { migrates: false });
     for (saved, variables, words) in [
         (Some("uid-1"), "", CHANGED),
         (Some("uid-2"), "", "is not the StatefulSet"),
@@ -104,8 +103,15 @@ fn script_needs_the_saved_uid_or_a_typed_context() {
         (None, "QUORATE_CONTEXT=staging", CHANGED),
     ] {
         Pods::new(saved).expect(&stop, variables, words);
-        Pods::new(saved).expect(&unseal, variables, words);
     }
+}
+
+#[test]
+fn unseal_keys_go_only_to_the_inspected_statefulset() {
+    let unseal = in_pod("", "bao-0", Action::Unseal { migrates: false });
+    Pods::new(Some("uid-1")).expect(&unseal, "", CHANGED);
+    Pods::new(Some("uid-2")).expect(&unseal, "", "is not the StatefulSet");
+    Pods::new(None).expect(&unseal, "", CHANGED);
 }
 
 #[test]
