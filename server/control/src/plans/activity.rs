@@ -23,12 +23,15 @@ pub(super) fn record_plan(monitor: &Monitor, before: Option<PlanState>, plan: &P
         .iter()
         .filter_map(|step| step.member_id.clone())
         .collect();
+    // The outcome of a plain success says no more than the state.
+    let has_news =
+        plan.state != PlanState::Succeeded || plan.steps.iter().any(|step| step.is_skipped);
     let what = EventKind::Plan {
         member_ids: members.into_iter().collect(),
         title: plan.title.clone(),
         state: plan.state,
         was_paused: before == Some(PlanState::Paused),
-        outcome: plan.outcome.clone().or(why_paused),
+        outcome: plan.outcome.clone().filter(|_| has_news).or(why_paused),
         cause: EventCause {
             actor: actor.unwrap_or_default(),
             reason: plan.reason.clone(),
