@@ -189,15 +189,18 @@ impl Recipients {
             let responds = matches!(node.answer, Answer::Answered | Answer::Denied(_));
             responds && is_member && known.is_own(node.cluster_id.as_ref())
         };
-        let mut at_seeds = responses
-            .into_iter()
-            .filter(|node| seeds.contains(&node.url));
+        let responses: Vec<&NodeResponse<S>> = responses.into_iter().collect();
+        // Between complete polls, a second address of a member has no response, for example a load balancer.
+        let leads_elsewhere = |seed: &Url| {
+            let mut at_seed = responses.iter().filter(|node| node.url == *seed).peekable();
+            at_seed.peek().is_some() && !at_seed.any(|node| leads_to_member(node))
+        };
         let is_outdated = !seeds.is_empty()
             && !known.members.is_empty()
             && self.has_reached_member
             && self.missing.is_empty()
             && !seeds.iter().any(|seed| known.is_member_address(seed))
-            && !at_seeds.any(leads_to_member);
+            && seeds.iter().all(leads_elsewhere);
         let addresses = known.members.values().filter_map(BTreeSet::first);
         is_outdated.then(|| Note::SeedsOutdated {
             addresses: addresses.map(address_of).collect(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_domain::text;
 use quorate_model::{Check, Level, Maintenance, ReasonCode};
 
-use super::{Maintenances, verdicts::block};
+use super::{Maintenances, verdicts::block_by};
 use crate::{ControlError, Operator, Result, monitor::ClusterMonitor};
 
 impl Maintenances {
@@ -58,7 +58,7 @@ impl Maintenances {
             if let Some(refusal) = refusal {
                 verdict.checks.retain(|check| *check != refusal);
                 verdict.is_final |= refusal.code == ReasonCode::ReadOnly;
-                block(verdict, refusal.code, refusal.text);
+                block_by(verdict, refusal);
             }
         }
         let preview = Box::new(self.preview_of(maintenance, verdicts));

@@ -204,9 +204,11 @@ pub(in crate::plans) async fn finish_test(monitor: &ClusterMonitor, test: Restar
 }
 
 pub(super) fn block(verdict: &mut StopVerdict, code: ReasonCode, text: String) {
+    block_by(verdict, Check::new(Level::Refuse, code, text));
+}
+
+pub(super) fn block_by(verdict: &mut StopVerdict, refusal: Check) {
     verdict.ready = false;
-    verdict.text = text.clone();
-    verdict
-        .checks
-        .insert(0, Check::new(Level::Refuse, code, text));
+    verdict.text.clone_from(&refusal.text);
+    verdict.checks.insert(0, refusal);
 }

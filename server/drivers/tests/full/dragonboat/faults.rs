@@ -140,21 +140,15 @@ async fn accident_28_reports_replica_removed_while_offline() {
     };
     apply_until_accepted(&driver, remove, hosts.dir.path()).await;
     hosts.switch("host-4", "partition?cut=0").await;
-    let observation = observe_until(&driver, "it reports its removal", 60, |observation| {
-        let zombie = observation
-            .nodes
-            .iter()
-            .find(|node| node.id.as_str() == "host-4");
-        let fault = zombie.and_then(|node| node.says.as_ref()?.fault.clone());
-        fault.is_some_and(|fault| fault.contains("was removed from the group"))
+    let running = |note: &Note| matches!(note, Note::RemovedStillRunning { member, .. } if member.as_str() == "host-4");
+    let observation = observe_until(&driver, "it still runs", 60, |observation| {
+        observation.notes.iter().any(running)
     })
     .await;
-    let running = |note: &Note| matches!(note, Note::RemovedStillRunning { member, .. } if member.as_str() == "host-4");
-    assert!(
-        observation.notes.iter().any(running),
-        "{:?}",
-        observation.notes
-    );
+    // It gets no token any more. The tests of the agent check the fault that it reports.
+    let mut nodes = observation.nodes.iter();
+    let removed = nodes.find(|node| node.id.as_str() == "host-4");
+    assert!(removed.unwrap().says.is_none());
     assert!(role(&observation, "host-4").is_none());
 }
 

@@ -277,7 +277,7 @@ fn leader_response(
             json!({ "api_address": format!("http://{address}"),
                     "cluster_address": format!("https://{}:8201", host(address)) })
         }) } }),
-        (Kind::Etcd, "status") => json!({
+        (Kind::Etcd, "status" | "watch") => json!({
             "header": { "cluster_id": "7", "member_id": "1" }, "version": "3.6.0", "leader": "1",
             "raftIndex": "9", "raftTerm": "2", "raftAppliedIndex": "9",
         }),

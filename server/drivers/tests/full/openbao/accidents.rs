@@ -11,6 +11,7 @@ use quorate_test_support::{
         actions::promote,
         checks::{DEADLINE, apply, claims, observe_until, report, role},
     },
+    lossy_proxy::{Dropped, LossyProxy},
     openbao::{
         Cluster, Seal, Shape,
         driving::{connection, driver},
@@ -347,6 +348,42 @@ async fn accident_21_killed_leader_is_named_but_not_claimed() {
 
 #[tokio::test]
 async fn accident_39_lost_response_is_unknown_until_poll() {
+    let shape = Shape {
+        voters: 1,
+        learners: 1,
+        ..Shape::default()
+    };
+    let mut cluster = Cluster::start(shape).await;
+    let proxy = LossyProxy::in_front_of(&cluster.node("n1").api).await;
+    let leader = cluster.node_mut("n1");
+    leader.stop().await;
+    leader.advertise(&proxy.address);
+    leader.start();
+    let mut connection = connection(&cluster);
+    connection.seeds = vec![proxy.address.clone()];
+    connection.change_timeout = Duration::from_secs(3);
+    let driver = connect(connection).unwrap();
+    let has_role = |wanted| move |seen: &Observation| role(seen, "n2") == Some(wanted);
+    observe_until(&driver, "it leads again", 90, |observation| {
+        claims(observation).len() == 1 && has_role(Role::Learner)(observation)
+    })
+    .await;
+
+    proxy.drop_next("POST /v1/sys/storage/raft/promote", Dropped::Response);
+    let dir = tempfile::tempdir().unwrap();
+    let outcome = apply(&driver, promote("n2"), dir.path()).await;
+    let Applied::Unknown { exchange, text } = outcome else {
+        panic!("{outcome:?}")
+    };
+    assert!(text.contains("The result is unknown"), "{text}");
+    assert_eq!(exchange.sent["body"]["server_id"], "n2");
+    // A poll shows the outcome. The driver does not send the change again.
+    observe_until(&driver, "it votes", 90, has_role(Role::Voter)).await;
+    assert_eq!(proxy.request_count(), 1);
+}
+
+#[tokio::test]
+async fn frozen_or_dead_leader_gets_no_change() {
     let cluster = Cluster::start(Shape::default()).await;
     let mut connection = connection(&cluster);
     connection.change_timeout = Duration::from_millis(1500);
@@ -360,22 +397,19 @@ async fn accident_39_lost_response_is_unknown_until_poll() {
         leader: Some(leader.as_str().into()),
         address: None,
     };
-    // It accepts the request and never responds.
+    // It accepts the connection, and does not show who it is.
     cluster.node(&leader).freeze();
     let place = SnapshotTarget::new(dir.path().join("x"));
     let outcome = driver.apply(&step, &place).await;
-    let Applied::Unknown { exchange, text } = outcome else {
+    let Applied::Refused { code, .. } = outcome else {
         panic!("{outcome:?}")
     };
-    assert!(text.contains("The result is unknown"), "{text}");
-    assert_eq!(exchange.sent["body"]["server_id"], "n4");
+    assert_eq!(code, "timed-out");
     cluster.node(&leader).thaw();
-    // A poll shows the outcome. The driver does not send the change again.
     observe_until(&driver, "all members respond again", 90, |observation| {
         claims(observation).len() == 1 && observation.nodes.iter().all(|node| node.answered())
     })
     .await;
-    // With a dead leader the outcome is certain: nothing was sent.
     let mut cluster = cluster;
     let leader = cluster.leader().await.unwrap();
     let step = Step {
