@@ -141,14 +141,13 @@ async fn accident_28_reports_replica_removed_while_offline() {
     apply_until_accepted(&driver, remove, hosts.dir.path()).await;
     hosts.switch("host-4", "partition?cut=0").await;
     let running = |note: &Note| matches!(note, Note::RemovedStillRunning { member, .. } if member.as_str() == "host-4");
-    let observation = observe_until(&driver, "it still runs", 60, |observation| {
-        observation.notes.iter().any(running)
+    // It gets no token any more. The tests of the agent check the fault that it reports.
+    let observation = observe_until(&driver, "it runs without the token", 60, |observation| {
+        let mut nodes = observation.nodes.iter();
+        nodes.any(|node| node.id.as_str() == "host-4" && node.says.is_none())
+            && observation.notes.iter().any(running)
     })
     .await;
-    // It gets no token any more. The tests of the agent check the fault that it reports.
-    let mut nodes = observation.nodes.iter();
-    let removed = nodes.find(|node| node.id.as_str() == "host-4");
-    assert!(removed.unwrap().says.is_none());
     assert!(role(&observation, "host-4").is_none());
 }
 
