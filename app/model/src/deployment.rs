@@ -1,6 +1,6 @@
 //! How members are installed on their machines, and the tasks that are carried out there.
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, de::Error as _};
 
 use crate::{HostAliases, PeerAddress, Timestamp};
 
@@ -117,6 +117,16 @@ pub struct CommandTemplates {
     pub recover: Option<String>,
 }
 
+/// In JSON Schema, `5.0` is an integer too.
+fn milliseconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
+    let number = Option::<f64>::deserialize(deserializer)?;
+    // The sum turns -0 into 0.
+    let whole = number.map(|number| (number + 0.0).to_string().parse());
+    whole
+        .transpose()
+        .map_err(|_| D::Error::custom("expected a whole number from 0"))
+}
+
 /// What an inspection has found out about one service. It contains no secret. All paths are absolute.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
@@ -155,6 +165,7 @@ pub struct Installation {
     /// OpenBao and Vault: `shamir`, or the type of the auto-unseal.
     pub seal: Option<String>,
     /// OpenBao and Vault: the `http_read_timeout` of the listener, if it is set.
+    #[serde(default, deserialize_with = "milliseconds")]
     pub read_timeout_ms: Option<u64>,
     /// It has `retry_join`.
     pub joins_by_itself: bool,

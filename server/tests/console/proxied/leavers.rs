@@ -56,29 +56,6 @@ async fn groups_expire_without_a_visit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn check_names_the_token_of_a_person_who_does_not_visit() {
-    let folder = tempfile::tempdir().unwrap();
-    let console = start(folder.path(), "").await;
-    token_of(&console, person("anna", "admins")).await;
-    let data = folder.path().join("data");
-    let (_secret, identity) = headers_mode(TRUST_LOCALHOST);
-    let file = folder.path().join("quorate.toml");
-    std::fs::write(&file, format!("[server]\ndata_dir = {data:?}\n{identity}")).unwrap();
-    let check = async || {
-        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
-        let output = command.args(["check", "--config"]).arg(&file).output();
-        let output = output.await.unwrap();
-        assert!(output.status.success(), "{output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
-    assert!(!check().await.contains("anna"));
-    let two_days_earlier = "UPDATE external_users SET seen_at = seen_at - 172800000";
-    Part::Store.execute(&data, two_days_earlier).await;
-    let printed = check().await;
-    assert!(printed.contains("token anna works only until"), "{printed}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn command_disables_external_person_by_name_at_once() {
     let folder = tempfile::tempdir().unwrap();
     let console = start(folder.path(), "").await;
@@ -232,6 +209,29 @@ mod sqlite {
     use quorate_database::query_scalar;
 
     use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn check_names_the_token_of_a_person_who_does_not_visit() {
+        let folder = tempfile::tempdir().unwrap();
+        let console = start(folder.path(), "").await;
+        token_of(&console, person("anna", "admins")).await;
+        let data = folder.path().join("data");
+        let (_secret, identity) = headers_mode(TRUST_LOCALHOST);
+        let file = folder.path().join("quorate.toml");
+        std::fs::write(&file, format!("[server]\ndata_dir = {data:?}\n{identity}")).unwrap();
+        let check = async || {
+            let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_quorate"));
+            let output = command.args(["check", "--config"]).arg(&file).output();
+            let output = output.await.unwrap();
+            assert!(output.status.success(), "{output:?}");
+            String::from_utf8(output.stdout).unwrap()
+        };
+        assert!(!check().await.contains("anna"));
+        let two_days_earlier = "UPDATE external_users SET seen_at = seen_at - 172800000";
+        Part::Store.execute(&data, two_days_earlier).await;
+        let printed = check().await;
+        assert!(printed.contains("token anna works only until"), "{printed}");
+    }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn erased_name_is_in_no_file_of_the_store() {
