@@ -130,7 +130,10 @@ impl LaneChart<'_> {
             };
             self.link(tick, label, true, mark.into_any())
         };
-        clock.ticks(self.whole).into_iter().map(link).collect()
+        // Half of a label at the very end would leave the panel.
+        let has_room = |tick: &Period| self.whole.percent(tick.from) <= 98.0;
+        let ticks = clock.ticks(self.whole).into_iter();
+        ticks.filter(has_room).map(link).collect()
     }
 
     /// Built without `view!`, which would create the HTML elements of the same names.
