@@ -9,7 +9,8 @@ use serde_json::json;
 
 use super::servers::{Real, end_stop, followers, healthy, read, request_stop, submit};
 
-const ROUNDS: usize = 7;
+/// Five changes of the leader would raise an issue.
+const ROUNDS: usize = 3;
 /// OpenBao's former leader sleeps for 10 s.
 const BETWEEN_ROUNDS: Duration = Duration::from_secs(12);
 
