@@ -335,7 +335,6 @@ mod needs_root {
             "rm */data/member/snap/db.tmp.* && truncate -s -{more}MB other"
         ))
         .await;
-        wait_until_ok(&console).await;
         console
             .done(&act("defragment", &cluster.id(&cluster.follower().await)))
             .await;
