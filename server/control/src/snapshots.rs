@@ -416,15 +416,14 @@ impl Snapshots {
             .monitor
             .listed_clusters(operator, cluster, &SNAPSHOTS, database)
             .await?;
-        let mut page: Page<SnapshotRow> = SNAPSHOTS.page(database, &clusters, after, limit).await?;
+        let page: Page<SnapshotRow> = SNAPSHOTS.page(database, &clusters, after, limit).await?;
         let listed: BTreeSet<ClusterName> = page
             .items
             .iter()
             .map(|(Json(snapshot), _)| snapshot.cluster.clone())
             .collect();
-        if self.check_briefly(listed).await {
-            page = SNAPSHOTS.page(database, &clusters, after, limit).await?;
-        }
+        self.check_briefly(listed).await;
+        let page: Page<SnapshotRow> = SNAPSHOTS.page(database, &clusters, after, limit).await?;
         Ok(page.map(|row| self.shown(with_file(row))))
     }
 
@@ -443,8 +442,8 @@ impl Snapshots {
     pub async fn get(&self, operator: &Operator, id: &str) -> Result<Snapshot> {
         let found = self.snapshot_table.by_id(id).await?;
         let mut seen = found.filter(|snapshot| self.monitor.sees(operator, &snapshot.cluster));
-        let cluster = BTreeSet::from_iter(seen.as_ref().map(|snapshot| snapshot.cluster.clone()));
-        if self.check_briefly(cluster).await {
+        if let Some(snapshot) = seen {
+            self.check_briefly(BTreeSet::from([snapshot.cluster])).await;
             seen = self.snapshot_table.by_id(id).await?;
         }
         seen.map(|snapshot| self.shown(snapshot))

@@ -110,15 +110,17 @@ impl Snapshots {
         }
     }
 
-    /// Checks the changed files of these clusters, also if the caller goes away. Returns whether there were any.
-    pub(super) async fn check_clusters(&self, clusters: BTreeSet<ClusterName>) -> bool {
+    /// Checks the changed files of these clusters, also if the caller goes away.
+    ///
+    /// Always read the rows afterwards: if nothing is due, another check may just have ended.
+    pub(super) async fn check_clusters(&self, clusters: BTreeSet<ClusterName>) {
         let monitors: Vec<Arc<ClusterMonitor>> = clusters
             .iter()
             .filter(|cluster| self.has_due_files(cluster))
             .filter_map(|cluster| self.monitor.clusters.get(cluster))
             .collect();
         if monitors.is_empty() {
-            return false;
+            return;
         }
         let snapshots = self.clone();
         let task = self.core.loops.spawn(async move {
@@ -127,13 +129,12 @@ impl Snapshots {
                 snapshots.core.stopping.run_until_cancelled(check).await;
             }
         });
-        task.await.is_ok()
+        let _has_ended = task.await;
     }
 
     /// Like [`Self::check_clusters`], for a request that must not wait for large files.
-    pub(crate) async fn check_briefly(&self, clusters: BTreeSet<ClusterName>) -> bool {
-        let check = tokio::time::timeout(LIST_WAIT, self.check_clusters(clusters));
-        check.await.unwrap_or(true)
+    pub(crate) async fn check_briefly(&self, clusters: BTreeSet<ClusterName>) {
+        let _is_in_time = tokio::time::timeout(LIST_WAIT, self.check_clusters(clusters)).await;
     }
 
     fn has_due_files(&self, cluster: &ClusterName) -> bool {
