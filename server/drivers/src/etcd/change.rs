@@ -363,7 +363,7 @@ fn lacks_space(bytes_in_use: u64) -> String {
         megabytes => format!("at least {megabytes} MB"),
     };
     format!(
-        "The member's disk is full. A defragmentation needs {needed} for a second copy of the data. Delete member/snap/db.tmp.* in its data directory, free that space, and try again."
+        "The member's disk is full, so etcd may exit at the next write. A defragmentation needs {needed} for a second copy of the data. Delete member/snap/db.tmp.* in its data directory, free that space, start the member if it has exited, and try again."
     )
 }
 

@@ -278,43 +278,55 @@ mod needs_root {
         console.running.stop().await;
     }
 
-    struct SmallDisk(tempfile::TempDir);
+    /// A small disk for each of three members.
+    struct SmallDisks(tempfile::TempDir);
 
-    impl Drop for SmallDisk {
+    impl SmallDisks {
+        const MEMBERS: [&str; 3] = ["n1", "n2", "n3"];
+
+        async fn mount() -> Self {
+            let disks = Self(tempfile::tempdir().unwrap());
+            for name in Self::MEMBERS {
+                let disk = disks.0.path().join(name);
+                let script =
+                    format!("mkdir {disk:?} && mount -t tmpfs -o size=200m tmpfs {disk:?}");
+                assert!(shell(&script).await.0, "{script}");
+            }
+            disks
+        }
+
+        async fn run(&self, name: &str, script: &str) -> bool {
+            let disk = self.0.path().join(name);
+            shell(&format!("cd {disk:?} && {script}")).await.0
+        }
+    }
+
+    impl Drop for SmallDisks {
         fn drop(&mut self) {
             let _ = std::process::Command::new("umount")
                 .arg("-l")
-                .arg(self.0.path())
+                .args(Self::MEMBERS.map(|name| self.0.path().join(name)))
                 .status();
         }
     }
 
     #[tokio::test(flavor = "multi_thread")]
     async fn defragmentation_without_room_has_failed() {
-        let disk = SmallDisk(tempfile::tempdir().unwrap());
-        let folder = disk.0.path();
-        assert!(
-            shell(&format!("mount -t tmpfs -o size=500m tmpfs {folder:?}"))
-                .await
-                .0
-        );
-        let cluster = etcd::start(etcd::Shape {
-            disks: Some(folder.to_owned()),
+        let disks = SmallDisks::mount().await;
+        let mut cluster = etcd::start(etcd::Shape {
+            disks: Some(disks.0.path().to_owned()),
             ..shape(3)
         })
         .await;
         cluster.fill(20, 200_000).await;
         let console = watch(&cluster).await;
         wait_until_ok(&console).await;
-        let on_disk = async |script: &str| {
-            assert!(
-                shell(&format!("cd {folder:?} && {script}")).await.0,
-                "{script}"
-            )
-        };
         // The stores are written a moment after the log.
         tokio::time::sleep(Duration::from_secs(1)).await;
-        on_disk("fallocate -l $(($(df -B1 --output=avail . | tail -1) - 1000000)) other").await;
+        for name in SmallDisks::MEMBERS {
+            let fill = "fallocate -l $(($(df -B1 --output=avail . | tail -1) - 1000000)) other";
+            assert!(disks.run(name, fill).await);
+        }
 
         let path = start_plan(&console, json!({ "goal": "defragment" })).await;
         let plan = wait::for_value(
@@ -328,16 +340,36 @@ mod needs_root {
         let is_named =
             |size: &u32| text(&plan["outcome"]).contains(&format!("needs at least {size} MB"));
         let megabytes = (5..=6).find(is_named).unwrap_or_else(|| panic!("{plan}"));
+        let mut full = Vec::new();
+        for name in SmallDisks::MEMBERS {
+            if disks.run(name, "ls data/member/snap/db.tmp.*").await {
+                full.push(name);
+            }
+        }
+        let [full] = full[..] else {
+            panic!("defragmented: {full:?}")
+        };
+
+        // The cluster takes writes, and they end that member.
+        let leader = cluster.settled_leader().await;
+        for number in 0.. {
+            let (status, response) = cluster.put(&leader, &format!("w{number}"), 1_000).await;
+            assert_eq!(status, 200, "{response}");
+            if !cluster.runs(full) {
+                break;
+            }
+            assert!(number < 100, "{full} still runs");
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
 
         // One megabyte is free already.
         let more = megabytes - 1;
-        on_disk(&format!(
-            "rm */data/member/snap/db.tmp.* && truncate -s -{more}MB other"
-        ))
-        .await;
-        console
-            .done(&act("defragment", &cluster.id(&cluster.follower().await)))
-            .await;
+        let advice = format!("rm data/member/snap/db.tmp.* && truncate -s -{more}MB other");
+        assert!(disks.run(full, &advice).await);
+        cluster.restart(full);
+        cluster.wait_until_applied(&leader).await;
+        wait_until_ok(&console).await;
+        console.done(&act("defragment", &cluster.id(full))).await;
         console.running.stop().await;
     }
 }
