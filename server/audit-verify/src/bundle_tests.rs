@@ -172,6 +172,14 @@ fn signed(entries: &[Vec<u8>], key: &SigningKey) -> Signed {
 }
 
 #[test]
+fn copies_are_not_checked_after_ten_rejected_ones() {
+    let log = entries(30);
+    let foreign = (1..=30).map(|size| signed(&log[..size], &key(2)));
+    let foreign: Vec<Signed> = foreign.collect();
+    fails(&bundle(&log), &foreign, "20 further external copies");
+}
+
+#[test]
 fn bundle_verifies_to_last_entry_with_given_key() {
     for count in [0, 1, 2, 255, 256, 257, 1_000] {
         let bytes = bundle(&entries(count));

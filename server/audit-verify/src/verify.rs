@@ -21,6 +21,8 @@ mod bundled;
 
 pub use bundled::{VerifyError, bundle, own_keys, read};
 
+const MAX_REJECTED_COPIES: usize = 10;
+
 /// Trusted data supplied by the verifier.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct TrustedInputs<'a> {
@@ -99,7 +101,15 @@ impl LogVerifier {
 
     /// External copies must be signed by a trusted key, and be a prefix of this log.
     pub fn expect_outside(&mut self, trust: &Trust, outside: &[Signed]) {
-        for signed in outside {
+        let mut accepted = 0;
+        for (checked, signed) in outside.iter().enumerate() {
+            // Each costs a check of its signature, and the result is certain.
+            if checked - accepted == MAX_REJECTED_COPIES {
+                let rest = outside.len() - checked;
+                return self
+                    .report
+                    .fault(format!("{rest} further external copies were not checked"));
+            }
             let size = signed.checkpoint.size;
             if signed.checkpoint.origin != trust.origin {
                 self.report.fault(format!(
@@ -112,6 +122,7 @@ impl LogVerifier {
                 ));
             } else {
                 self.expect(&signed.checkpoint, EXTERNAL_COPY);
+                accepted += 1;
             }
         }
     }
