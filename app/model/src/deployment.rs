@@ -117,14 +117,12 @@ pub struct CommandTemplates {
     pub recover: Option<String>,
 }
 
-/// In JSON Schema, `5.0` is an integer too.
 fn milliseconds<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
     let number = Option::<f64>::deserialize(deserializer)?;
-    // The sum turns -0 into 0.
-    let whole = number.map(|number| (number + 0.0).to_string().parse());
-    whole
+    let not_whole = || D::Error::custom("expected a whole number from 0");
+    number
+        .map(|number| crate::as_integer(number).ok_or_else(not_whole))
         .transpose()
-        .map_err(|_| D::Error::custom("expected a whole number from 0"))
 }
 
 /// What an inspection has found out about one service. It contains no secret. All paths are absolute.

@@ -21,6 +21,7 @@ pub mod figures;
 mod goal;
 mod group;
 mod host;
+mod integer;
 mod issue;
 mod lineage;
 mod lock;
@@ -48,7 +49,7 @@ mod zone;
 pub use self::{
     access::*, action::*, activity::*, actor::*, approval::*, backend::*, capability::Capability,
     change::*, check::*, cluster::*, control_chars::*, deployment::*, event::*, goal::*, group::*,
-    host::*, issue::*, lineage::*, lock::*, maintenance::*, member::*, next_step::*,
+    host::*, integer::*, issue::*, lineage::*, lock::*, maintenance::*, member::*, next_step::*,
     observation::*, plan::*, policy::*, problem::*, quorum::*, readiness::*, recovery::*,
     registration::*, release::*, secret::*, snapshot::*, timestamp::*, traffic::*, view::*,
     zone::*,

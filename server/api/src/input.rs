@@ -131,7 +131,6 @@ pub fn parse_query<T: DeserializeOwned + IntoParams>(query: &str) -> Result<T, M
         .map_err(|error| MalformedRequest::at(error.path(), &error.inner().to_string()))
 }
 
-/// In JSON Schema, `5.0` is an integer too.
 pub(crate) fn whole_number<'de, D: Deserializer<'de>, T: TryFrom<i64>>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {
@@ -143,7 +142,7 @@ pub(crate) fn whole_number<'de, D: Deserializer<'de>, T: TryFrom<i64>>(
     let whole = text
         .parse::<i64>()
         .ok()
-        .or_else(|| text.parse::<f64>().ok()?.to_string().parse().ok());
+        .or_else(|| quorate_model::as_integer(text.parse().ok()?));
     match whole.map(T::try_from) {
         Some(Ok(whole)) => Ok(Some(whole)),
         _ => Err(D::Error::custom(format!(
