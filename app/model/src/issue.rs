@@ -208,7 +208,7 @@ pub enum IssueCode {
     SnapshotFails,
     /// The newest snapshot has less than half of the usual size.
     SnapshotSmall,
-    /// Snapshots have disappeared from a storage or the data directory, or were damaged there.
+    /// Snapshots are missing or damaged in a storage or the data directory, or a storage cannot be listed.
     SnapshotLost,
     /// A storage gets no snapshots, because its schedule has neither `encrypt_to` nor `allow_unencrypted`.
     SnapshotUnencrypted,

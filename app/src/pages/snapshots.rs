@@ -116,7 +116,7 @@ const fn issue_tag(code: IssueCode) -> Option<TagLabel> {
         IssueCode::SnapshotLate => Some(TagLabel::new(Tone::Warn, words::LATE)),
         IssueCode::SnapshotFails => Some(TagLabel::new(Tone::Bad, words::FAILED)),
         IssueCode::SnapshotSmall => Some(TagLabel::new(Tone::Bad, words::SMALL)),
-        IssueCode::SnapshotLost => Some(TagLabel::new(Tone::Warn, words::LOST)),
+        IssueCode::SnapshotLost => Some(TagLabel::new(Tone::Warn, words::UNAVAILABLE)),
         IssueCode::SnapshotUnencrypted => Some(TagLabel::new(Tone::Bad, words::NEEDS_KEY)),
         _ => None,
     }
@@ -132,7 +132,7 @@ fn loss_tag(snapshot: Option<&SnapshotRow>) -> TagLabel {
     match left.map(|snapshot| snapshot.check) {
         None => TagLabel::new(Tone::Bad, words::ALL_COPIES_LOST),
         Some(SnapshotCheck::FileLost) => TagLabel::new(Tone::Warn, words::FILE_LOST),
-        Some(_) => TagLabel::new(Tone::Warn, words::OTHER_COPY_LOST),
+        Some(_) => TagLabel::new(Tone::Warn, words::OTHER_COPY_UNAVAILABLE),
     }
 }
 

@@ -126,10 +126,11 @@ pub fn issues(clusters_by_label: &[(&str, Vec<&str>)]) -> String {
 
 pub const LATE: &str = "Late";
 pub const FAILED: &str = "Failed";
-pub const LOST: &str = "Copy lost";
+/// Also for a storage that cannot be listed.
+pub const UNAVAILABLE: &str = "Copy unavailable";
 /// These two are next to the places that still have the snapshot.
 pub const FILE_LOST: &str = "Local file lost";
-pub const OTHER_COPY_LOST: &str = "Other copy lost";
+pub const OTHER_COPY_UNAVAILABLE: &str = "Other copy unavailable";
 pub const ALL_COPIES_LOST: &str = "All copies lost";
 pub const NONE_LEFT: &str = "None left";
 pub const NO_SNAPSHOT_LEFT: &str = "No usable snapshot is left.";

@@ -21,8 +21,15 @@ pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>
         let code = IssueCode::SnapshotUnencrypted;
         found.push(issue(status, code, None, Severity::Critical, statement));
     }
-    let mut add =
-        |code, statement| found.push(issue(status, code, None, Severity::Warning, statement));
+    let is_any_left = status.memory.last_snapshot_at.is_some();
+    let mut add = |code, statement| {
+        let severity = if code == IssueCode::SnapshotLost && !is_any_left {
+            Severity::Critical
+        } else {
+            Severity::Warning
+        };
+        found.push(issue(status, code, None, severity, statement));
+    };
     let take = || vec![NextStep::change(text::take_snapshot(), Action::Snapshot)];
     let configured = snapshots.good_at.zip(snapshots.alert_after_ms);
     let mut limits = configured.into_iter().chain(snapshots.default_limit);
@@ -50,7 +57,6 @@ pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>
         if places.iter().any(|place| place == DATA_DIRECTORY_COPY) {
             steps.push(text::check_data_directory());
         }
-        let is_any_left = status.memory.last_snapshot_at.is_some();
         let statement = text::snapshots_lost(snapshots.lost, places, is_any_left, steps);
         add(IssueCode::SnapshotLost, statement);
     } else if let Some((storage, why)) = snapshots
@@ -157,10 +163,14 @@ mod tests {
         let now = now.unwrap_or_default();
         state.memory.snapshots.lost = 1;
         state.memory.snapshots.lost_in = vec!["backups".to_owned()];
-        for (newest, start) in [(Some(now), ""), (None, "No usable snapshot is left: ")] {
+        for (newest, start, severity) in [
+            (Some(now), "", Severity::Warning),
+            (None, "No usable snapshot is left: ", Severity::Critical),
+        ] {
             state.memory.last_snapshot_at = newest;
             let expected = format!("{start}1 snapshot is missing or damaged in backups.");
-            assert_eq!(render(&state, now).issues[0].text, expected);
+            let issue = &render(&state, now).issues[0];
+            assert_eq!((&issue.text, issue.severity), (&expected, severity));
         }
     }
 
