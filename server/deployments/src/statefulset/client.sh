@@ -58,6 +58,12 @@ has_claim() {
   esac
 }
 
+# Also true without a claim.
+is_claim_settled() {
+  found=$(namespaced get pvc "$VOLUME-$POD" --ignore-not-found --output 'jsonpath={.metadata.deletionTimestamp}') || exit
+  [ -z "$found" ]
+}
+
 require_claim() {
   has_claim || fail "$POD has no volume, and so no data."
 }
@@ -187,11 +193,16 @@ END
     namespaced label --local --filename - --output json "quorate-task-for=$POD"
 }
 
+# The StatefulSet creates both again at once. kubectl can miss that, and would then wait for the new ones to go.
+print_claim_deletion() {
+  echo "kubectl --namespace $NAMESPACE delete --ignore-not-found --wait=false pvc/$VOLUME-$POD pod/$POD"
+}
+
 # As long as the claim exists, Kubernetes may start the member with its data.
 fail_on_volume() {
   namespaced events --for "pod/$PLACE" >&2 || true
   fail "A temporary pod for the claim $VOLUME-$POD does not start. Its events are above. The data is unchanged.
-Only if that volume is lost for good, delete it: kubectl --namespace $NAMESPACE delete --ignore-not-found pvc/$VOLUME-$POD pod/$POD"
+Only if that volume is lost for good, delete it: $(print_claim_deletion)"
 }
 
 # Sets PLACE to a running pod with the member's volume. A killed script may have left its temporary pod.
@@ -413,7 +424,7 @@ require_node() {
   if [ -z "$POD_UID" ] || (await_condition "$POD has no node" is_scheduled 30) 2>/dev/null; then return 0; fi
   cause=$(namespaced get pod "$POD" --ignore-not-found --output 'jsonpath={.status.conditions[0].message}')
   fail "Kubernetes cannot schedule $POD${cause:+: $cause}
-Nothing was changed. Make room for it on a node. Only if its volume is lost for good, delete it: kubectl --namespace $NAMESPACE delete --ignore-not-found pvc/$VOLUME-$POD pod/$POD"
+Nothing was changed. Make room for it on a node. Only if its volume is lost for good, delete it: $(print_claim_deletion)"
 }
 
 has_started() {
@@ -503,7 +514,8 @@ If the pod has been a member on another volume since then, do not use this one: 
 Otherwise confirm it, and run this command again: export QUORATE_VOLUME=$RELEASED"
   retain_present_volume
   kubectl patch pv "$RELEASED" --type merge --patch '{"spec":{"claimRef":{"uid":null}}}' >/dev/null
-  namespaced delete "pvc/$VOLUME-$POD" "pod/$POD" --ignore-not-found --timeout 3m >/dev/null
+  namespaced delete "pvc/$VOLUME-$POD" "pod/$POD" --ignore-not-found --wait=false >/dev/null
+  await_condition "the claim $VOLUME-$POD is not deleted" is_claim_settled 180
   create_claim
   await_condition "the claim $VOLUME-$POD gets no volume" has_claim 120
   [ "$(print_bound_volume)" = "$RELEASED" ] ||
