@@ -350,16 +350,19 @@ mod needs_root {
             panic!("defragmented: {full:?}")
         };
 
-        // The cluster takes writes, and they end that member.
+        // The cluster takes writes. They end that member when its store has no free pages left.
+        for name in SmallDisks::MEMBERS.into_iter().filter(|name| *name != full) {
+            assert!(disks.run(name, "rm other").await);
+        }
         let leader = cluster.settled_leader().await;
         for number in 0.. {
-            let (status, response) = cluster.put(&leader, &format!("w{number}"), 1_000).await;
+            let (status, response) = cluster.put(&leader, &format!("w{number}"), 20_000).await;
             assert_eq!(status, 200, "{response}");
             if !cluster.runs(full) {
                 break;
             }
-            assert!(number < 100, "{full} still runs");
-            tokio::time::sleep(Duration::from_millis(200)).await;
+            assert!(number < 200, "{full} still runs");
+            tokio::time::sleep(Duration::from_millis(100)).await;
         }
 
         // One megabyte is free already.
