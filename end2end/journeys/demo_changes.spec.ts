@@ -42,6 +42,7 @@ test("runs all changes on the demo cluster", async ({ ownDemo, signedIn }) => {
 
   await change("Demote", "demote", before.member);
   expect(await demo.role(before.member)).toBe("learner");
+  await expect(cluster.row(before.member).getByText("learner", { exact: true })).toBeVisible();
 
   await change("Remove", "remove", before.member, async () => {
     await cluster.dialog.getByLabel(`To confirm, type ${before.member}`).fill(before.member);
