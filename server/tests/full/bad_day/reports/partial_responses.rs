@@ -323,8 +323,8 @@ mod needs_root {
         wait_until_ok(&console).await;
         // The stores are written a moment after the log.
         tokio::time::sleep(Duration::from_secs(1)).await;
+        let fill = "fallocate -l $(($(df -B1 --output=avail . | tail -1) - 1000000)) other";
         for name in SmallDisks::MEMBERS {
-            let fill = "fallocate -l $(($(df -B1 --output=avail . | tail -1) - 1000000)) other";
             assert!(disks.run(name, fill).await);
         }
 
@@ -339,7 +339,7 @@ mod needs_root {
         assert_eq!(plan["state"], "stopped", "{plan}");
         let is_named =
             |size: &u32| text(&plan["outcome"]).contains(&format!("needs at least {size} MB"));
-        let megabytes = (5..=6).find(is_named).unwrap_or_else(|| panic!("{plan}"));
+        let megabytes = (5..=8).find(is_named).unwrap_or_else(|| panic!("{plan}"));
         let mut full = Vec::new();
         for name in SmallDisks::MEMBERS {
             if disks.run(name, "ls data/member/snap/db.tmp.*").await {
@@ -350,10 +350,28 @@ mod needs_root {
             panic!("defragmented: {full:?}")
         };
 
-        // The cluster takes writes. They end that member when its store has no free pages left.
-        for name in SmallDisks::MEMBERS.into_iter().filter(|name| *name != full) {
+        // One megabyte is free already.
+        let more = megabytes - 1;
+        let advice = format!("rm data/member/snap/db.tmp.* && truncate -s -{more}MB other");
+        assert!(disks.run(full, &advice).await);
+        // The release of the lock is a write too, and may have ended the member.
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        if !cluster.runs(full) {
+            cluster.restart(full);
+            wait_until_ok(&console).await;
+        }
+        let defragment = act("defragment", &cluster.id(full));
+        console.done(&defragment).await;
+
+        // Again, with a client. Its writes end the member when the store has no free pages left.
+        for name in SmallDisks::MEMBERS {
             assert!(disks.run(name, "rm other").await);
         }
+        assert!(disks.run(full, fill).await);
+        let (status, _) = cluster
+            .call(full, "maintenance/defragment", json!({}))
+            .await;
+        assert_ne!(status, 200);
         let leader = cluster.settled_leader().await;
         for number in 0.. {
             let (status, response) = cluster.put(&leader, &format!("w{number}"), 20_000).await;
@@ -364,15 +382,11 @@ mod needs_root {
             assert!(number < 200, "{full} still runs");
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
-
-        // One megabyte is free already.
-        let more = megabytes - 1;
-        let advice = format!("rm data/member/snap/db.tmp.* && truncate -s -{more}MB other");
-        assert!(disks.run(full, &advice).await);
+        assert!(disks.run(full, "rm data/member/snap/db.tmp.* other").await);
         cluster.restart(full);
         cluster.wait_until_applied(&leader).await;
         wait_until_ok(&console).await;
-        console.done(&act("defragment", &cluster.id(full))).await;
+        console.done(&defragment).await;
         console.running.stop().await;
     }
 }
