@@ -21,9 +21,9 @@ pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>
         let code = IssueCode::SnapshotUnencrypted;
         found.push(issue(status, code, None, Severity::Critical, statement));
     }
-    let is_any_left = status.memory.last_snapshot_at.is_some();
+    let is_last_lost = snapshots.lost > 0 && status.memory.last_snapshot_at.is_none();
     let mut add = |code, statement| {
-        let severity = if code == IssueCode::SnapshotLost && !is_any_left {
+        let severity = if code == IssueCode::SnapshotLost && is_last_lost {
             Severity::Critical
         } else {
             Severity::Warning
@@ -57,7 +57,7 @@ pub(super) fn snapshot_issues(status: &ClusterStatus<'_>, found: &mut Vec<Issue>
         if places.iter().any(|place| place == DATA_DIRECTORY_COPY) {
             steps.push(text::check_data_directory());
         }
-        let statement = text::snapshots_lost(snapshots.lost, places, is_any_left, steps);
+        let statement = text::snapshots_lost(snapshots.lost, places, !is_last_lost, steps);
         add(IssueCode::SnapshotLost, statement);
     } else if let Some((storage, why)) = snapshots
         .unlisted
@@ -172,6 +172,10 @@ mod tests {
             let issue = &render(&state, now).issues[0];
             assert_eq!((&issue.text, issue.severity), (&expected, severity));
         }
+        // A storage that cannot be listed shows no loss.
+        state.memory.snapshots.lost = 0;
+        state.memory.snapshots.unlisted = Some(("backups".to_owned(), "timeout".to_owned()));
+        assert_eq!(render(&state, now).issues[0].severity, Severity::Warning);
     }
 
     const DAY_MS: u64 = 24 * 3_600_000;
