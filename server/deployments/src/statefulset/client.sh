@@ -49,13 +49,18 @@ $found
 END
 }
 
+# A deleted claim stays until its pod has stopped, which the printed deletion does not wait for.
 has_claim() {
-  found=$(namespaced get pvc "$VOLUME-$POD" --ignore-not-found --output 'jsonpath={.status.phase}{.metadata.deletionTimestamp}') || exit
-  case $found in
-  Bound) ;;
-  "" | Pending) return 1 ;;
-  *) fail "The claim $VOLUME-$POD has lost its volume, or is being deleted. If its data is lost, delete the claim and the pod $POD." ;;
-  esac
+  for _ in $(seq 30); do
+    found=$(namespaced get pvc "$VOLUME-$POD" --ignore-not-found --output 'jsonpath={.status.phase}{.metadata.deletionTimestamp}') || exit
+    case $found in
+    Bound) return 0 ;;
+    "" | Pending) return 1 ;;
+    Lost) break ;;
+    esac
+    sleep 2
+  done
+  fail "The claim $VOLUME-$POD has lost its volume, or is being deleted. If its data is lost, delete the claim and the pod $POD."
 }
 
 # Also true without a claim.

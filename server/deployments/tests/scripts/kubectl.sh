@@ -12,7 +12,12 @@ case $* in
 *"get pod "*'"Ready"'*) printf %s "${STAGED_READY:-True}" ;;
 *"get pod "*message*) printf '0/3 nodes are available' ;;
 *"get pvc"*creationTimestamp*) printf %s "${STAGED_CLAIMED_AT:-2020-01-01T00:00:00Z}" ;;
-*"get pvc"*) printf Bound ;;
+*"get pvc"*)
+  # A claim that is being deleted has gone at the next look.
+  [ ! -e claim-has-gone ] || exit 0
+  printf %s "${STAGED_CLAIM:-Bound}"
+  case ${STAGED_CLAIM:-} in *Z) touch claim-has-gone ;; esac
+  ;;
 *--local* | *--dry-run=server*) cat >/dev/null ;;
 *"exec --stdin"*)
   while [ "$1" != -- ]; do shift; done

@@ -129,6 +129,18 @@ fn scale_down_of_a_cancelled_plan_spares_a_pod_that_has_joined_again() {
 }
 
 #[test]
+fn task_waits_for_a_claim_that_is_being_deleted() {
+    let empty = in_pod("recovered-1", "bao-0", Action::Empty);
+    for (claim, words) in [
+        ("Lost", "has lost its volume"),
+        ("Bound2026-06-01T00:00:00Z", CHANGED),
+    ] {
+        let state = format!("STAGED_READY=False STAGED_CLAIM={claim}");
+        Pods::new(Some("uid-1")).expect(&empty, &state, words);
+    }
+}
+
+#[test]
 fn rebuild_scales_down_only_in_its_turn() {
     let pods = Pods::new(Some("uid-1"));
     let empty = in_pod("recovered-1", "bao-0", Action::Empty);
