@@ -74,7 +74,7 @@ use tables::{
     acknowledgements,
     checkpoints::{self, StoredCheckpoint},
 };
-pub use verification::{people, verify_connected_log, verify_copied_entries, verify_log};
+pub use verification::{people, verify_connected_log, verify_log};
 use witness::Witness;
 pub use witness::{check_signing_key, follow_as_standby};
 pub use writer::Signing;

@@ -190,7 +190,7 @@ async fn run(log: Log, retention: Retention) {
 mod tests {
     #![allow(clippy::unwrap_used)]
 
-    use quorate_audit_verify::verify::TrustedInputs;
+    use quorate_audit_verify::{external_copies::ExternalCopies, verify::TrustedInputs};
     use quorate_model::audit::{Entry, EntryKind};
 
     use super::*;
@@ -272,6 +272,34 @@ mod tests {
         holds::release(&log, &operator, &id, "").await.unwrap();
         assert!(block_removed(&log).await);
         assert!(!block_removed(&log).await, "no more was declared");
+    }
+
+    #[tokio::test]
+    async fn copies_of_removed_entries_are_still_compared() {
+        let directory = tempfile::tempdir().unwrap();
+        let log = open(directory.path()).await;
+        fill(&log, 600).await;
+        let run = crate::tables::entries::run(&log.read, 0, 600, 600).await;
+        let lines: Vec<Vec<u8>> = run.unwrap().into_iter().map(|(_, line)| line).collect();
+        let genuine = lines.join(&b'\n');
+        declared(&log, 512).await.unwrap();
+        assert!(block_removed(&log).await);
+        let verified = async |copy: &[u8]| {
+            let outside = ExternalCopies::of_reader(String::new(), copy);
+            let known = TrustedInputs { keys: &[], outside };
+            verify_log(directory.path(), known).await.unwrap()
+        };
+        let report = verified(&genuine).await;
+        assert!(report.holds(), "{report}");
+        let counted = "600 external copies of entries match";
+        assert!(report.to_string().contains(counted), "{report}");
+        let report = verified(b"{\"seq\":256}\n").await;
+        assert_eq!(
+            report.faults(),
+            ["entry 256 differs from its external copy"]
+        );
+        let report = verified(&b"{\"seq\":1}\n".repeat(100)).await;
+        assert_eq!(report.faults().len(), 11, "{report}");
     }
 
     #[tokio::test]

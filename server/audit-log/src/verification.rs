@@ -4,11 +4,9 @@ use std::path::Path;
 
 use quorate_audit_verify::{
     checkpoint::Signed,
-    external_copies::ExternalCopies,
     note::verifier_keys,
     personal::People,
     report::Report,
-    tree::leaf,
     trust::Trust,
     verify::{LogVerifier, TrustedInputs},
 };
@@ -21,14 +19,16 @@ use crate::{
     tables::{checkpoints, entries, people, removals},
 };
 
+mod copies;
+
 /// Rows per read.
 const RUN: u32 = 1_000;
 
 /// Verifies the log in `directory`: compares the entries with every stored checkpoint, with their
-/// index columns, and with checkpoints stored elsewhere.
+/// index columns, and with the external copies.
 ///
 /// # Errors
-/// `Unavailable`, `Read` if it cannot be read at all; everything else is in the report.
+/// `Unavailable`, `Read` if it cannot be read at all, `Invalid` for a copy; everything else is in the report.
 pub async fn verify_log(directory: &Path, known: TrustedInputs<'_>) -> Result<Report, LogError> {
     let mut connection = connect(directory).await?;
     // One transaction, so that concurrent writes are not read half.
@@ -93,7 +93,7 @@ pub async fn verify_connected_log(
     let mut trust = Trust::establish(known.keys, &own, &notes, &mut report);
     let mut walk = LogVerifier::new(report);
     let signed = expect_stored(connection, &mut walk).await?;
-    walk.expect_outside(&trust, known.outside);
+    copies::compare(connection, known.outside, &trust, &mut walk).await?;
     walk.expect_blocks(checkpoints::blocks(&mut *connection, u64::MAX).await?);
     walk.with_people(people::all(&mut *connection).await?);
     let removed = walk_removed(connection, &mut walk).await?;
@@ -161,74 +161,4 @@ async fn walk_entries(connection: &mut Connection, walk: &mut LogVerifier) -> sq
             }
         }
     }
-}
-
-/// Checks that the log contains every externally copied entry, byte for byte; differences become
-/// faults of the report. Skips entries older than the first one still in the log.
-///
-/// # Errors
-/// `File`, `Unavailable` or `Read` if the log cannot be read.
-pub async fn verify_copied_entries(
-    directory: &Path,
-    gathered: &ExternalCopies,
-    report: &mut Report,
-) -> Result<(), LogError> {
-    for seq in &gathered.differing {
-        report.fault(format!("two external copies of entry {seq} differ"));
-    }
-    if gathered.cut > 0 {
-        let cut = gathered.cut;
-        report.note(format!("{cut} lines of the external copies are truncated"));
-    }
-    let (Some((first, _)), Some((last, _))) = (
-        gathered.entries.first_key_value(),
-        gathered.entries.last_key_value(),
-    ) else {
-        return Ok(());
-    };
-    let mut connection = connect(directory).await?;
-    let compared = compare_copied(&mut connection, gathered, *first, *last, report).await;
-    let _closed_anyway = connection.close().await;
-    Ok(compared?)
-}
-
-async fn compare_copied(
-    connection: &mut Connection,
-    gathered: &ExternalCopies,
-    first: u64,
-    last: u64,
-    report: &mut Report,
-) -> sqlx::Result<()> {
-    let (mut after, mut same) = (first.saturating_sub(1), 0_u64);
-    let begins = entries::run(&mut *connection, 0, u64::MAX >> 1, 1).await?;
-    let begins = begins.first().map_or(1, |(seq, _)| *seq);
-    loop {
-        let run = entries::run(&mut *connection, after, last, RUN).await?;
-        let Some((end, _)) = run.last() else {
-            break;
-        };
-        after = *end;
-        for (seq, bytes) in &run {
-            match gathered.entries.get(seq) {
-                Some(copied) if *copied == leaf(bytes) => same += 1,
-                Some(_) => report.fault(format!("entry {seq} differs from its external copy")),
-                None => {}
-            }
-        }
-    }
-    let missing = gathered.entries.range(after + 1..).count();
-    if missing > 0 {
-        report.fault(format!(
-            "the external copies reach entry {last}, but the log ends at {after}: the newest {} are missing",
-            last - after
-        ));
-    }
-    let removed = gathered.entries.range(..begins).count();
-    if removed > 0 {
-        report.note(format!(
-            "{removed} entries with external copies are no longer in this log"
-        ));
-    }
-    report.note(format!("{same} entries match their external copies"));
-    Ok(())
 }

@@ -10,6 +10,7 @@ use std::io::Cursor;
 use crate::{
     bundle::{self, Bundle, BundleTrailer},
     checkpoint::{Checkpoint, Signed},
+    external_copies::ExternalCopies,
     note::{SigningKey, VerifierKey},
     personal::{Binding, People, PersonKey, Personal},
     report::Report,
@@ -145,6 +146,7 @@ fn bundle(entries: &[Vec<u8>]) -> Vec<u8> {
 }
 
 fn verify(bundle: &[u8], keys: &[VerifierKey], outside: &[Signed]) -> Result<Report, String> {
+    let outside = ExternalCopies::of_checkpoints(outside);
     verify::bundle(Cursor::new(bundle), TrustedInputs { keys, outside })
         .map_err(|error| error.to_string())
 }
@@ -176,7 +178,7 @@ fn copies_are_not_checked_after_ten_rejected_ones() {
     let log = entries(30);
     let foreign = (1..=30).map(|size| signed(&log[..size], &key(2)));
     let foreign: Vec<Signed> = foreign.collect();
-    fails(&bundle(&log), &foreign, "20 further external copies");
+    fails(&bundle(&log), &foreign, "further external copies were not");
 }
 
 #[test]

@@ -1,18 +1,19 @@
-//! Parses external copies in any format: checkpoint files, lines of a syslog receiver, objects. It does not
-//! check signatures; verification does.
+//! Reads external copies in any format: checkpoint files, lines of a syslog receiver, objects. They are streamed,
+//! because the log of a syslog server can have any size. Signatures are left to the verification.
 
 use std::{
-    collections::{BTreeMap, HashSet},
-    io::{self, BufRead},
+    fmt,
+    fs::File,
+    io::{self, BufRead, BufReader},
+    path::{Path, PathBuf},
 };
 
-use quorate_limits::{
-    AUDIT_LINE_BYTES, COPIED_CHECKPOINT_BYTES, COPIED_ENTRIES, REPEATED_CHECKPOINT_BYTES,
-};
+use quorate_limits::AUDIT_LINE_BYTES;
 use serde::Deserialize;
 
 use crate::{
     checkpoint::{CheckpointReader, Signed},
+    note::NoteError,
     tree::{Hash, leaf},
 };
 
@@ -21,27 +22,138 @@ const CHECKPOINT: &str = "{\"quorate_checkpoint\":";
 const ENTRY: &str = "{\"seq\":";
 /// The start of a part of an entry that is too long for one syslog message.
 const ENTRY_PART: &str = "{\"quorate_entry\":";
-/// One is enough to fail a verification.
-const MAX_DIFFERING: usize = 100;
 
-/// Everything found in the copies.
-#[derive(Clone, Debug, Default)]
-pub struct ExternalCopies {
-    pub checkpoints: Vec<Signed>,
-    /// Leaf hash of each entry, by sequence number.
-    pub entries: BTreeMap<u64, Hash>,
-    /// The first entries with two different copies.
-    pub differing: Vec<u64>,
-    /// Truncated lines, caused by a receiver's limit or the end of a file.
-    pub cut: u64,
-    checkpoint_bytes: usize,
+/// One thing in a copy. Delivery is at least once, so it may come again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Copied {
+    Checkpoint(Signed),
+    Entry {
+        seq: u64,
+        leaf: Hash,
+    },
+    /// A line that a receiver's limit or the end of a file has cut off.
+    Truncated,
 }
 
-/// The checkpoints that one file has had so far.
-#[derive(Default)]
-struct SeenCheckpoints {
-    digests: HashSet<Hash>,
-    repeated_bytes: usize,
+#[derive(Debug, thiserror::Error)]
+#[error("cannot use {path}: {cause}")]
+pub struct CopyError {
+    pub path: String,
+    pub cause: io::Error,
+}
+
+/// The content of all copies, in the order of their files.
+pub struct ExternalCopies<'a>(Box<dyn Iterator<Item = Result<Copied, CopyError>> + Send + 'a>);
+
+impl<'a> ExternalCopies<'a> {
+    /// Calls `open` when it gets to a file. A file fails if it has neither a checkpoint nor an entry.
+    pub fn of_files(paths: Vec<PathBuf>, open: fn(&Path) -> io::Result<File>) -> Self {
+        Self(Box::new(paths.into_iter().flat_map(move |path| {
+            let name = path.display().to_string();
+            match open(&path) {
+                Ok(file) => Self::of_reader(name, BufReader::new(file)),
+                Err(cause) => Self(Box::new([Err(CopyError { path: name, cause })].into_iter())),
+            }
+        })))
+    }
+
+    /// One file, which errors call `path`.
+    pub fn of_reader(path: String, lines: impl BufRead + Send + 'a) -> Self {
+        let mut file = CopyReader {
+            lines,
+            notes: Some(CheckpointReader::default()),
+            has_note: false,
+            is_empty: true,
+        };
+        Self(Box::new(std::iter::from_fn(move || {
+            let failed = |cause| CopyError {
+                path: path.clone(),
+                cause,
+            };
+            file.read().map_err(failed).transpose()
+        })))
+    }
+
+    #[must_use]
+    pub fn of_checkpoints(checkpoints: &'a [Signed]) -> Self {
+        let copied = checkpoints.iter().cloned().map(Copied::Checkpoint);
+        Self(Box::new(copied.map(Ok)))
+    }
+}
+
+impl Default for ExternalCopies<'_> {
+    fn default() -> Self {
+        Self::of_checkpoints(&[])
+    }
+}
+
+impl fmt::Debug for ExternalCopies<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ExternalCopies").finish_non_exhaustive()
+    }
+}
+
+impl Iterator for ExternalCopies<'_> {
+    type Item = Result<Copied, CopyError>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        self.0.next()
+    }
+}
+
+struct CopyReader<R> {
+    lines: R,
+    /// `None` once the file has ended, or turned out not to be a file of checkpoints.
+    notes: Option<CheckpointReader>,
+    has_note: bool,
+    is_empty: bool,
+}
+
+impl<R: BufRead> CopyReader<R> {
+    fn read(&mut self) -> io::Result<Option<Copied>> {
+        let copied = self.find()?;
+        if std::mem::take(&mut self.is_empty) && copied.is_none() {
+            return Err(invalid("it contains no checkpoints and no entries"));
+        }
+        Ok(copied)
+    }
+
+    fn find(&mut self) -> io::Result<Option<Copied>> {
+        while let Some(line) = AUDIT_LINE_BYTES.read_line(&mut self.lines)? {
+            let line = String::from_utf8_lossy(&line);
+            if let Some(copied) = in_line(line.lines().next().unwrap_or_default()) {
+                return Ok(Some(copied));
+            }
+            let note = self.notes.as_mut().map(|notes| notes.add_line(&line));
+            if let Some(copied) = self.checkpoint(note.unwrap_or(Ok(None)))? {
+                return Ok(Some(copied));
+            }
+        }
+        let last = self.notes.take().and_then(CheckpointReader::finish);
+        self.checkpoint(Ok(last))
+    }
+
+    /// The first note decides whether this is a file of checkpoints, or a log with lines of other programs.
+    fn checkpoint(
+        &mut self,
+        note: Result<Option<String>, NoteError>,
+    ) -> io::Result<Option<Copied>> {
+        match note.and_then(|note| note.as_deref().map(Signed::parse).transpose()) {
+            Ok(signed) => {
+                self.has_note |= signed.is_some();
+                Ok(signed.map(Copied::Checkpoint))
+            }
+            Err(_) if self.has_note => Err(invalid("one of its checkpoints is damaged")),
+            Err(_) => {
+                self.notes = None;
+                Ok(None)
+            }
+        }
+    }
+}
+
+fn invalid(reason: &str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
 #[derive(Deserialize)]
@@ -60,124 +172,40 @@ struct CopiedHead {
     seq: u64,
 }
 
-impl ExternalCopies {
-    /// Adds a text.
-    ///
-    /// # Errors
-    /// Those of [`Self::read_from`].
-    pub fn read(&mut self, text: &str) -> io::Result<()> {
-        self.read_from(text.as_bytes())
-    }
+/// The checkpoint or entry that ends a line.
+fn in_line(line: &str) -> Option<Copied> {
+    let from = |mark: &str| line.find(mark).and_then(|at| line.get(at..));
+    let whole = (from(CHECKPOINT).map(parse_checkpoint))
+        .or_else(|| from(ENTRY).map(parse_entry))
+        .or_else(|| from(ENTRY_PART).map(parse_entry_part))?;
+    Some(whole.unwrap_or(Copied::Truncated))
+}
 
-    /// Adds the content of a file, line by line: the log of a syslog server can have any size.
-    ///
-    /// # Errors
-    /// `InvalidData` if it contains neither a checkpoint nor an entry, `FileTooLarge` above a limit, or an error of
-    /// `file`.
-    pub fn read_from(&mut self, mut file: impl BufRead) -> io::Result<()> {
-        // `None` once the file has turned out not to be a file of checkpoints.
-        let mut reader = Some(CheckpointReader::default());
-        let mut notes: Vec<String> = Vec::new();
-        let mut seen = SeenCheckpoints::default();
-        let mut has_copy = false;
-        while let Some(line) = AUDIT_LINE_BYTES.read_line(&mut file)? {
-            let line = String::from_utf8_lossy(&line);
-            let ended = reader.as_mut().map(|reader| reader.add_line(&line));
-            match ended {
-                Some(Ok(Some(note))) => notes.extend(self.count_if_new(note, &mut seen)?),
-                Some(Err(_)) => reader = None,
-                Some(Ok(None)) | None => {}
-            }
-            has_copy |= self.line(line.lines().next().unwrap_or_default(), &mut seen)?;
-        }
-        match reader.map(CheckpointReader::finish) {
-            Some(Some(note)) => notes.extend(self.count_if_new(note, &mut seen)?),
-            Some(None) => {}
-            None => notes.clear(),
-        }
-        let notes = notes.into_iter().map(|note| Signed::parse(&note));
-        let notes = notes.collect::<Result<Vec<_>, _>>().unwrap_or_default();
-        if notes.is_empty() && !has_copy {
-            let text = "it contains no checkpoints and no entries";
-            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
-        }
-        self.checkpoints.extend(notes);
-        Ok(())
-    }
+fn parse_checkpoint(json: &str) -> Option<Copied> {
+    let line: CheckpointLine = serde_json::from_str(json).ok()?;
+    let signed = Signed::parse(&line.quorate_checkpoint).ok()?;
+    Some(Copied::Checkpoint(signed))
+}
 
-    /// Counts a checkpoint towards the limits. Returns it unless the file has had it before.
-    fn count_if_new(
-        &mut self,
-        note: String,
-        seen: &mut SeenCheckpoints,
-    ) -> io::Result<Option<String>> {
-        let is_new = seen.digests.insert(leaf(note.as_bytes()));
-        let (bytes, limit) = if is_new {
-            (&mut self.checkpoint_bytes, &COPIED_CHECKPOINT_BYTES)
-        } else {
-            (&mut seen.repeated_bytes, &REPEATED_CHECKPOINT_BYTES)
-        };
-        *bytes += note.len();
-        if *bytes > limit.most_usize() {
-            return Err(limit.exceeded());
-        }
-        Ok(is_new.then_some(note))
-    }
+fn parse_entry(json: &str) -> Option<Copied> {
+    let CopiedHead { seq } = serde_json::from_str(json).ok()?;
+    let leaf = leaf(json.as_bytes());
+    Some(Copied::Entry { seq, leaf })
+}
 
-    /// Returns whether the line has a checkpoint or an entry, complete or not.
-    fn line(&mut self, line: &str, seen: &mut SeenCheckpoints) -> io::Result<bool> {
-        let from = |mark: &str| line.find(mark).and_then(|at| line.get(at..));
-        if let Some(json) = from(CHECKPOINT) {
-            match serde_json::from_str::<CheckpointLine>(json.trim_end()) {
-                Ok(parsed) => self.checkpoint(parsed.quorate_checkpoint, seen)?,
-                Err(_) => self.cut += 1,
-            }
-        } else if let Some(entry) = from(ENTRY) {
-            match serde_json::from_str::<CopiedHead>(entry) {
-                Ok(head) => self.entry(head.seq, leaf(entry.as_bytes()))?,
-                Err(_) => self.cut += 1,
-            }
-        } else if let Some(json) = from(ENTRY_PART) {
-            let part = serde_json::from_str::<EntryPartLine>(json).ok();
-            match part.and_then(|part| Some((part.quorate_entry, Hash::parse(&part.leaf)?))) {
-                Some((seq, hash)) => self.entry(seq, hash)?,
-                None => self.cut += 1,
-            }
-        } else {
-            return Ok(false);
-        }
-        Ok(true)
-    }
-
-    fn checkpoint(&mut self, note: String, seen: &mut SeenCheckpoints) -> io::Result<()> {
-        if let Some(note) = self.count_if_new(note, seen)? {
-            match Signed::parse(&note) {
-                Ok(signed) => self.checkpoints.push(signed),
-                Err(_) => self.cut += 1,
-            }
-        }
-        Ok(())
-    }
-
-    /// Delivery is at least once, so identical duplicates are normal.
-    fn entry(&mut self, seq: u64, hash: Hash) -> io::Result<()> {
-        let other = self.entries.insert(seq, hash);
-        if other.is_some_and(|other| other != hash)
-            && self.differing.len() < MAX_DIFFERING
-            && !self.differing.contains(&seq)
-        {
-            self.differing.push(seq);
-        }
-        if self.entries.len() > COPIED_ENTRIES.most_usize() {
-            return Err(COPIED_ENTRIES.exceeded());
-        }
-        Ok(())
-    }
+fn parse_entry_part(json: &str) -> Option<Copied> {
+    let part: EntryPartLine = serde_json::from_str(json).ok()?;
+    Some(Copied::Entry {
+        seq: part.quorate_entry,
+        leaf: Hash::parse(&part.leaf)?,
+    })
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
+
+    use std::io::Read as _;
 
     use super::*;
     use crate::{checkpoint::Checkpoint, note::SigningKey};
@@ -192,6 +220,17 @@ mod tests {
         checkpoint.sign(&[key]).unwrap()
     }
 
+    fn checkpoint(size: u64) -> Copied {
+        Copied::Checkpoint(Signed::parse(&note(size)).unwrap())
+    }
+
+    fn read(text: &str) -> Result<Vec<Copied>, String> {
+        let copies = ExternalCopies::of_reader("copy".to_owned(), text.as_bytes());
+        copies
+            .collect::<Result<_, _>>()
+            .map_err(|error| error.to_string())
+    }
+
     #[test]
     fn finds_checkpoints_and_entries_in_receiver_lines() {
         let line = serde_json::json!({ "quorate_checkpoint": note(7) });
@@ -200,52 +239,44 @@ mod tests {
             "Nov 21 14:00:00 raft-1 quorate[7] {line}\n\
              <110>1 - raft-1 quorate 7 intent [a@1 b=\"{{\\\"seq\\\":9\"] \u{feff}{entry}\n\
              Nov 21 14:00:00 raft-1 other: nothing of ours\n\
+             \u{2014} nor this\n\
              Nov 21 14:00:00 raft-1 quorate: {{\"seq\":4,\"te\n"
         );
-        let mut gathered = ExternalCopies::default();
-        gathered.read(&text).unwrap();
-        gathered.read(&(note(8) + "\n" + &note(9))).unwrap();
-        let sizes: Vec<u64> = gathered
-            .checkpoints
-            .iter()
-            .map(|signed| signed.checkpoint.size)
-            .collect();
-        assert_eq!(sizes, [7, 8, 9]);
-        assert_eq!(gathered.entries.len(), 1);
-        assert_eq!(gathered.entries[&3], leaf(entry.as_bytes()));
-        assert_eq!(gathered.cut, 1);
-        // Identical duplicates are accepted; a different one is not.
-        gathered.read(&format!("{entry}\n{{\"seq\":3}}\n")).unwrap();
-        assert_eq!(gathered.differing, [3]);
-        assert!(gathered.read("nothing\n").is_err());
-        assert!(gathered.read("").is_err());
+        let leaf = leaf(entry.as_bytes());
+        let entry = Copied::Entry { seq: 3, leaf };
+        assert_eq!(
+            read(&text).unwrap(),
+            [checkpoint(7), entry, Copied::Truncated]
+        );
     }
 
     #[test]
-    fn keeps_a_repeated_checkpoint_once_and_refuses_too_many_different_ones() {
-        let in_syslog = |size| {
-            format!(
-                "{}\n",
-                serde_json::json!({ "quorate_checkpoint": note(size) })
-            )
-        };
-        for text in [note(1) + &note(2), in_syslog(1) + &in_syslog(2)] {
-            let mut gathered = ExternalCopies::default();
-            gathered.read(&text.repeat(3)).unwrap();
-            assert_eq!(gathered.checkpoints.len(), 2);
-            gathered.checkpoint_bytes = COPIED_CHECKPOINT_BYTES.most_usize();
-            let error = gathered.read(&text).unwrap_err();
-            assert_eq!(error.kind(), io::ErrorKind::FileTooLarge);
+    fn reads_files_of_checkpoints_also_when_joined_with_entries() {
+        let notes = note(8) + "\n" + &note(9);
+        assert_eq!(read(&notes).unwrap(), [checkpoint(8), checkpoint(9)]);
+        let joined = read(&(notes + "{\"seq\":3}\n")).unwrap();
+        assert_eq!(joined.len(), 3);
+        assert!(joined.contains(&checkpoint(8)) && joined.contains(&checkpoint(9)));
+    }
+
+    #[test]
+    fn refuses_files_without_copies_or_with_a_damaged_checkpoint() {
+        for text in ["", "nothing\n"] {
+            let reason = "cannot use copy: it contains no checkpoints and no entries";
+            assert_eq!(read(text).unwrap_err(), reason);
+        }
+        let torn = &note(2)[..30];
+        for text in [note(1) + torn, note(1) + torn + &note(3)] {
+            assert!(read(&text).unwrap_err().ends_with("is damaged"));
         }
     }
 
     #[test]
-    fn lists_only_the_first_entries_whose_copies_differ() {
-        let mut gathered = ExternalCopies::default();
-        for seq in 0..200 {
-            let copies = format!("{{\"seq\":{seq}}}\n{{\"seq\": {seq}}}\n");
-            gathered.read(&copies.repeat(2)).unwrap();
-        }
-        assert_eq!(gathered.differing, Vec::from_iter(0..100_u64));
+    fn reads_no_further_than_it_is_asked() {
+        let notes = note(1) + &note(2);
+        let endless = BufReader::new(notes.as_bytes().chain(io::repeat(b'\n')));
+        let mut copies = ExternalCopies::of_reader(String::new(), endless);
+        assert_eq!(copies.next().unwrap().unwrap(), checkpoint(1));
+        assert_eq!(copies.next().unwrap().unwrap(), checkpoint(2));
     }
 }

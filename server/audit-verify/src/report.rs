@@ -6,6 +6,8 @@ use crate::tree::Hash;
 
 /// Maximum number of listed faults and notes; the rest is only counted.
 const MAX_LINES: usize = 20;
+/// One is enough to fail a verification, and a hostile file has millions.
+const MAX_REJECTED_COPIES: usize = 10;
 
 /// As wide as the first column.
 pub const PROVED: &str = "proved    ";
@@ -70,6 +72,9 @@ pub struct Report {
     pub(crate) added_at: BTreeMap<String, Option<u64>>,
     successions: Vec<(String, u64)>,
     outside: Vec<u64>,
+    rejected_copies: usize,
+    /// Lines of external copies that are cut off.
+    pub truncated_copies: u64,
     faults: Vec<String>,
     faults_more: u64,
     notes: Vec<String>,
@@ -114,6 +119,21 @@ impl Report {
         } else {
             self.faults_more += 1
         }
+    }
+
+    /// Adds a fault about an external copy.
+    pub fn reject_copy(&mut self, fault: String) {
+        self.fault(fault);
+        self.rejected_copies += 1;
+        if !self.wants_copies() {
+            self.fault("further external copies were not checked");
+        }
+    }
+
+    /// Whether the next external copy is worth reading.
+    #[must_use]
+    pub const fn wants_copies(&self) -> bool {
+        self.rejected_copies < MAX_REJECTED_COPIES
     }
 
     pub fn note(&mut self, note: impl Into<String>) {
@@ -161,6 +181,13 @@ impl std::fmt::Display for Report {
             writeln!(
                 f,
                 "copies     {count} external checkpoints match, the newest at entry {newest}"
+            )?;
+        }
+        if self.truncated_copies > 0 {
+            let count = self.truncated_copies;
+            writeln!(
+                f,
+                "note       {count} lines of the external copies are truncated"
             )?;
         }
         if let Some(newest) = self.continued_to {

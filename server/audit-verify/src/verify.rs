@@ -3,13 +3,14 @@
 //! It needs no database, network or clock. Every problem becomes a fault in the report. A report without
 //! faults proves the log up to the named entry, by the named keys.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, collections::HashSet};
 
 use quorate_model::audit::{AuditAction, EntryKind};
 use serde::Deserialize;
 
 use crate::{
     checkpoint::{Checkpoint, Signed},
+    external_copies::ExternalCopies,
     note::VerifierKey,
     personal::{self, People},
     report::{EXTERNAL_COPY, Gap, Removed, Report},
@@ -21,22 +22,29 @@ mod bundled;
 
 pub use bundled::{VerifyError, bundle, own_keys, read};
 
-const MAX_REJECTED_COPIES: usize = 10;
-
 /// Trusted data supplied by the verifier.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct TrustedInputs<'a> {
     /// Trusted public keys. Without any, the log vouches only for itself.
     pub keys: &'a [VerifierKey],
-    /// Checkpoints that were stored outside of Quorate.
-    pub outside: &'a [Signed],
+    /// What was stored outside of Quorate.
+    pub outside: ExternalCopies<'a>,
+}
+
+impl<'a> TrustedInputs<'a> {
+    /// Without external copies.
+    #[must_use]
+    pub fn of_keys(keys: &'a [VerifierKey]) -> Self {
+        let outside = ExternalCopies::default();
+        Self { keys, outside }
+    }
 }
 
 /// A size with its expected root, and the source of that root.
 struct Mark {
     size: u64,
     root: Hash,
-    by: String,
+    by: &'static str,
 }
 
 /// Processes entries and gaps in order, and compares the tree with expected roots.
@@ -45,6 +53,8 @@ pub struct LogVerifier {
     /// Sorted largest first when the first entry arrives.
     marks: Vec<Mark>,
     marks_sorted: bool,
+    /// The sizes and roots of the accepted external copies.
+    copied: HashSet<(u64, Hash)>,
     blocks: Vec<Hash>,
     broken_block: bool,
     /// One bit per entry: whether it is an intent.
@@ -57,7 +67,7 @@ pub struct LogVerifier {
     /// Recorded removals with their roots.
     removals: Vec<(Removed, Option<Hash>)>,
     /// Expected roots for sizes within missing entries, with their sources.
-    unchecked: Vec<(u64, String)>,
+    unchecked: Vec<(u64, &'static str)>,
     /// The entries are an export, so the log itself may have grown since.
     is_export: bool,
     pub report: Report,
@@ -70,6 +80,7 @@ impl LogVerifier {
             frontier: Frontier::default(),
             marks: Vec::new(),
             marks_sorted: false,
+            copied: HashSet::new(),
             blocks: Vec::new(),
             broken_block: false,
             intents: Vec::new(),
@@ -90,40 +101,30 @@ impl LogVerifier {
 
     /// Expects the root of `checkpoint` at its size; `by` names the source. Call it for all checkpoints
     /// before the first entry.
-    pub fn expect(&mut self, checkpoint: &Checkpoint, by: impl Into<String>) {
+    pub fn expect(&mut self, checkpoint: &Checkpoint, by: &'static str) {
         self.marks.push(Mark {
             size: checkpoint.size,
             root: checkpoint.root,
-            by: by.into(),
+            by,
         });
         self.marks_sorted = false;
     }
 
-    /// External copies must be signed by a trusted key, and be a prefix of this log.
-    pub fn expect_outside(&mut self, trust: &Trust, outside: &[Signed]) {
-        let mut accepted = 0;
-        for (checked, signed) in outside.iter().enumerate() {
-            // Each costs a check of its signature, and the result is certain.
-            if checked - accepted == MAX_REJECTED_COPIES {
-                let rest = outside.len() - checked;
-                return self
-                    .report
-                    .fault(format!("{rest} further external copies were not checked"));
-            }
-            let size = signed.checkpoint.size;
-            if signed.checkpoint.origin != trust.origin {
-                self.report.fault(format!(
-                    "the external copy for entry {size} belongs to another log: {}",
-                    signed.checkpoint.origin
-                ));
-            } else if let Some(why) = trust.reason_against_copy(&signed.note) {
-                self.report.fault(format!(
+    /// An external copy must be signed by a trusted key, and be a prefix of this log. Only those take memory.
+    pub fn expect_copy(&mut self, trust: &Trust, signed: &Signed) {
+        let Checkpoint { origin, size, root } = &signed.checkpoint;
+        if *origin != trust.origin {
+            self.report.reject_copy(format!(
+                "the external copy for entry {size} belongs to another log: {origin}"
+            ));
+        } else if !self.copied.contains(&(*size, *root)) {
+            if let Some(why) = trust.reason_against_copy(&signed.note) {
+                return self.report.reject_copy(format!(
                     "the external copy for entry {size} is not trusted: {why}"
                 ));
-            } else {
-                self.expect(&signed.checkpoint, EXTERNAL_COPY);
-                accepted += 1;
             }
+            self.copied.insert((*size, *root));
+            self.expect(&signed.checkpoint, EXTERNAL_COPY);
         }
     }
 
@@ -367,7 +368,7 @@ impl LogVerifier {
         let size = self.frontier.size();
         while let Some(mark) = self.marks.last().filter(|mark| mark.size <= size) {
             let (is_exact, right) = (mark.size == size, mark.root == self.frontier.root());
-            let by = mark.by.clone();
+            let by = mark.by;
             if !is_exact {
                 self.unchecked.push((mark.size, by));
             } else if !right {
@@ -375,7 +376,7 @@ impl LogVerifier {
                     "{by} for entry {size} does not match: one of the first {size} entries was changed, deleted, added or moved"
                 ));
             } else {
-                self.report.record_match(size, &by);
+                self.report.record_match(size, by);
             }
             self.marks.pop();
         }

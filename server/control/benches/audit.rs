@@ -403,14 +403,7 @@ fn large(directory: &Path) {
     let file = std::fs::File::open(directory.join("large.tar")).unwrap();
     let bytes = u32::try_from(file.metadata().unwrap().len() / 1_000_000).unwrap();
     let began = Instant::now();
-    let report = verify::bundle(
-        file,
-        TrustedInputs {
-            keys: &public,
-            outside: &[],
-        },
-    )
-    .unwrap();
+    let report = verify::bundle(file, TrustedInputs::of_keys(&public)).unwrap();
     assert!(report.holds(), "{report}");
     let name = format!("verifying a bundle of 1,000,000 entries ({bytes} MB)");
     say(&name, began.elapsed().as_secs_f64(), "s", "aim 5");

@@ -112,7 +112,7 @@ pub use quorate_audit_log::{
         current_in as current_signing_keys, generate as generate_signing_key,
         listed_in as listed_signing_keys, trusted_in as installation_keys,
     },
-    verify_copied_entries, verify_log,
+    verify_log,
 };
 pub use quorate_audit_report::Language;
 pub use quorate_database::{Postgres, PostgresFacts, cause as database_cause};

@@ -4,7 +4,7 @@ use std::{
     ffi::OsStr,
     fmt::Display,
     fs::File,
-    io::{BufReader, Read, Seek as _},
+    io::{Read, Seek as _},
     path::{Path, PathBuf},
 };
 
@@ -23,6 +23,8 @@ use quorate_limits::{FILE_BYTES, check_expansion};
 use rawzip::{FileReader, RECOMMENDED_BUFFER_SIZE, ZipArchive, ZipArchiveEntryWayfinder};
 
 use crate::{exit::Exit, output};
+
+const NOTHING_TO_COMPARE: &str = "--checkpoint needs a bundle, a ZIP file or a data directory: a proof or a manifest has no log to compare it with";
 
 #[derive(Debug, Args)]
 pub struct VerifyAuditArgs {
@@ -69,12 +71,14 @@ impl VerifyAuditArgs {
         })
     }
 
-    /// Reads the files of `--key` and `--checkpoint`.
-    pub fn trusted(&self) -> anyhow::Result<(Vec<VerifierKey>, ExternalCopies)> {
+    /// Reads the keys of `--key`, and lists the files of `--checkpoint`.
+    pub fn trusted(&self) -> anyhow::Result<(Vec<VerifierKey>, Vec<PathBuf>)> {
         let keys = public_keys(&self.keys)?;
-        let mut copies = ExternalCopies::default();
+        let mut copies = Vec::new();
         for path in &self.checkpoints {
-            read_copies(path, &mut copies)?;
+            let before = copies.len();
+            list_files(path, &mut copies)?;
+            anyhow::ensure!(copies.len() > before, "{} has no files", path.display());
         }
         Ok((keys, copies))
     }
@@ -84,12 +88,8 @@ impl VerifyAuditArgs {
         keys.extend(installation_keys);
         let known = TrustedInputs {
             keys: &keys,
-            outside: &copies.checkpoints,
+            outside: ExternalCopies::of_files(copies, |path| File::open(path)),
         };
-        anyhow::ensure!(
-            copies.entries.is_empty(),
-            "copies of entries can only be compared with a data directory"
-        );
         let mut file = open(&self.what)?;
         if keys.is_empty() && !self.no_key {
             return Ok(refuse_without_key("nothing was verified"));
@@ -114,6 +114,9 @@ impl VerifyAuditArgs {
             return Ok(output::misused(
                 "to verify a proof, give the log's public key with --key",
             ));
+        }
+        if !self.checkpoints.is_empty() {
+            return Ok(output::misused(NOTHING_TO_COMPARE));
         }
         let path = self.entry.clone().unwrap_or_else(|| entry_of(&self.what));
         let entry = quorate_limits::read_file(&path)
@@ -146,6 +149,9 @@ impl VerifyAuditArgs {
             return Ok(output::misused(
                 "to verify a manifest, give the log's public key with --key",
             ));
+        }
+        if !self.checkpoints.is_empty() {
+            return Ok(output::misused(NOTHING_TO_COMPARE));
         }
         let export = self.what.with_extension("");
         let name = export.display().to_string();
@@ -242,19 +248,18 @@ fn not_proved(why: impl Display) -> Exit {
     Exit::Failed
 }
 
-/// Reads a file, or every file in a folder.
-fn read_copies(path: &Path, copies: &mut ExternalCopies) -> anyhow::Result<()> {
-    let shown = || path.display().to_string();
+/// Adds a file, or every file in a folder.
+fn list_files(path: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
     if !path.is_dir() {
-        let read = copies.read_from(BufReader::new(open(path)?));
-        return read.with_context(|| format!("cannot use {}", shown()));
+        files.push(path.to_owned());
+        return Ok(());
     }
     let mut inside: Vec<PathBuf> = std::fs::read_dir(path)
         .and_then(|all| all.map(|entry| entry.map(|entry| entry.path())).collect())
-        .with_context(|| format!("cannot read {}", shown()))?;
+        .with_context(|| format!("cannot read {}", path.display()))?;
     inside.sort();
     for path in inside {
-        read_copies(&path, copies)?;
+        list_files(&path, files)?;
     }
     Ok(())
 }
@@ -333,8 +338,9 @@ fn verify_zip(file: &File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
     let comment = FILE_BYTES.read_text(archive.comment()).unwrap_or_default();
     let is_signed =
         |keys: &[VerifierKey]| is_signed_zip(file, &archive, &comment, keys).context(DAMAGED);
-    let has_keys = !known.keys.is_empty();
-    if has_keys && !is_signed(known.keys)? {
+    let given_keys = known.keys;
+    let has_keys = !given_keys.is_empty();
+    if has_keys && !is_signed(given_keys)? {
         return Ok(not_proved(CHANGED));
     }
     let mut found = Vec::new();
@@ -372,7 +378,7 @@ fn verify_zip(file: &File, known: TrustedInputs<'_>) -> anyhow::Result<Exit> {
         Ok(checked) => checked,
         Err(error) => return Ok(not_proved(error)),
     };
-    let keys = if has_keys { known.keys } else { &own_keys[..] };
+    let keys = if has_keys { given_keys } else { &own_keys[..] };
     let is_unchanged = has_keys || is_signed(keys)?;
     if !is_unchanged || !name_same_keys(&comment, &note) {
         return Ok(not_proved(CHANGED));

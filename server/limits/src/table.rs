@@ -259,33 +259,6 @@ pub static AUDIT_LINE_BYTES: Limit = Limit::new(
     "The file is refused.",
 );
 
-/// A checkpoint has about 200 bytes, and a copy gets one for each second with new entries.
-pub static COPIED_CHECKPOINT_BYTES: Limit = Limit::new(
-    "copied-checkpoint-bytes",
-    256 * 1024 * 1024,
-    "bytes of checkpoints in all files of `--checkpoint`",
-    None,
-    "The file is refused. This takes about 1,300,000 checkpoints, without those that a file repeats. Give fewer files.",
-);
-
-/// A copy gets a checkpoint again only after a start or a failed delivery.
-pub static REPEATED_CHECKPOINT_BYTES: Limit = Limit::new(
-    "repeated-checkpoint-bytes",
-    8 * 1024 * 1024,
-    "bytes of repeated checkpoints per file",
-    None,
-    "The file of `--checkpoint` is refused. This takes about 40,000 repetitions.",
-);
-
-/// A verification keeps the hash of each.
-pub static COPIED_ENTRIES: Limit = Limit::new(
-    "copied-entries",
-    10_000_000,
-    "different entries in all files of `--checkpoint`",
-    None,
-    "The file is refused. Give fewer files.",
-);
-
 /// The files of a bundle that grow with the log, except its entries.
 pub static BUNDLE_LIST_BYTES: Limit = Limit::new(
     "bundle-list-bytes",
@@ -554,9 +527,6 @@ pub static ALL: &[&Limit] = &[
     &FILE_BYTES,
     &STATE_FILE_BYTES,
     &AUDIT_LINE_BYTES,
-    &COPIED_CHECKPOINT_BYTES,
-    &REPEATED_CHECKPOINT_BYTES,
-    &COPIED_ENTRIES,
     &BUNDLE_LIST_BYTES,
     &SERVICE_RESPONSE_BYTES,
     &STORAGE_RESPONSE_BYTES,

@@ -199,7 +199,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use quorate_audit_log::copies::DeliveryContent;
-    use quorate_audit_verify::external_copies::ExternalCopies;
+    use quorate_audit_verify::external_copies::{Copied, ExternalCopies};
 
     use super::*;
 
@@ -280,11 +280,11 @@ mod tests {
                 );
                 let lines = String::from_utf8(messages.join(&b'\n')).unwrap();
                 assert!(lines.contains("outcome=\"refused\""));
-                let mut copies = ExternalCopies::default();
-                copies.read(&lines).unwrap();
-                assert_eq!(copies.entries[&7], leaf(stored.as_bytes()));
-                assert!(copies.entries.len() == 1 && copies.differing.is_empty());
-                assert_eq!(copies.cut, 0);
+                let leaf = leaf(stored.as_bytes());
+                let copies = ExternalCopies::of_reader(String::new(), lines.as_bytes());
+                for copied in copies {
+                    assert_eq!(copied.unwrap(), Copied::Entry { seq: 7, leaf });
+                }
 
                 let text_of = |part: &String| {
                     let part: serde_json::Value = serde_json::from_str(part).unwrap();

@@ -11,11 +11,14 @@ use std::{
 
 use quorate_audit_log::{
     copies::{AuditSink, CopyKind, SinkSettings},
-    verify_copied_entries, verify_log,
+    verify_log,
 };
 use quorate_audit_sinks::{Syslog, SyslogSettings, SyslogTransport, TlsCredentials};
 use quorate_audit_verify::{
-    external_copies::ExternalCopies, note::verifier_keys, report::Report, verify::TrustedInputs,
+    external_copies::{Copied, ExternalCopies},
+    note::verifier_keys,
+    report::Report,
+    verify::TrustedInputs,
 };
 use quorate_control::Control;
 use quorate_model::Source;
@@ -105,11 +108,10 @@ fn syslog(name: &str, kind: CopyKind, port: u16, authority: &Authority) -> Syslo
     Syslog::new(settings).unwrap()
 }
 
-fn gathered(folder: &Path) -> ExternalCopies {
-    let bytes = std::fs::read(folder.join("messages")).unwrap_or_default();
-    let mut gathered = ExternalCopies::default();
-    let _nothing_yet = gathered.read(&String::from_utf8_lossy(&bytes));
-    gathered
+fn copies(folder: &Path) -> ExternalCopies<'static> {
+    ExternalCopies::of_files(vec![folder.join("messages")], |path| {
+        std::fs::File::open(path)
+    })
 }
 
 /// Writes entries and waits until rsyslog has all of them and a checkpoint that covers them.
@@ -124,19 +126,20 @@ async fn write_and_wait(control: &Control, folder: &Path, more: u32) {
     let actor = control.access.command_line_operator();
     let size = control.audit_log.size(&actor).await.unwrap();
     wait::for_some("rsyslog has everything", TIMEOUT_SECONDS, async || {
-        let found = gathered(folder);
-        let newest = found
-            .checkpoints
-            .iter()
-            .map(|signed| signed.checkpoint.size)
-            .max();
-        let entries = u64::try_from(found.entries.len()).unwrap();
-        (newest >= Some(size) && entries >= size).then_some(())
+        let (mut newest, mut entries) = (0, std::collections::HashSet::new());
+        for copied in copies(folder) {
+            match copied.ok()? {
+                Copied::Checkpoint(signed) => newest = newest.max(signed.checkpoint.size),
+                Copied::Entry { seq, .. } => _ = entries.insert(seq),
+                Copied::Truncated => {}
+            }
+        }
+        (newest >= size && u64::try_from(entries.len()).unwrap() >= size).then_some(())
     })
     .await;
 }
 
-async fn verified(control: &Control, directory: &Path, found: &ExternalCopies) -> Report {
+async fn verified(control: &Control, directory: &Path, folder: &Path) -> Report {
     let actor = control.access.command_line_operator();
     let keys = control
         .audit_administration
@@ -146,13 +149,9 @@ async fn verified(control: &Control, directory: &Path, found: &ExternalCopies) -
         .join("\n");
     let trusted = TrustedInputs {
         keys: &verifier_keys(&keys).unwrap(),
-        outside: &found.checkpoints,
+        outside: copies(folder),
     };
-    let mut report = verify_log(directory, trusted).await.unwrap();
-    verify_copied_entries(directory, found, &mut report)
-        .await
-        .unwrap();
-    report
+    verify_log(directory, trusted).await.unwrap()
 }
 
 #[tokio::test]
@@ -227,19 +226,14 @@ async fn rsyslog_copy_verifies_log_and_reveals_truncation() {
     let status = control.audit_log.status(&actor).await.unwrap();
     assert!(status.copies.iter().all(|copy| copy.handed_over));
 
-    let found = gathered(dir);
-    assert!(
-        found.differing.is_empty() && found.cut == 0,
-        "{}",
-        found.cut
-    );
-    let report = verified(&control, data.path(), &found).await;
+    let report = verified(&control, data.path(), dir).await;
     assert!(report.holds(), "{report}");
+    assert_eq!(report.truncated_copies, 0);
     assert!(
         report.to_string().contains("external checkpoints match"),
         "{report}"
     );
-    let cut = verified(&control, former.path(), &found).await;
+    let cut = verified(&control, former.path(), dir).await;
     let faults = cut.faults().join("\n");
     assert!(faults.contains("the external copy reaches entry"), "{cut}");
     assert!(faults.contains("the external copies reach entry"), "{cut}");

@@ -11,6 +11,7 @@ use crate::{
     archive::{self, ArchiveError, MemberRange},
     bundle::{self, MEMBERS, Subtree},
     checkpoint::Signed,
+    external_copies::{Copied, CopyError, ExternalCopies},
     manifest::Manifest,
     note::{self, SignedNote, VerifierKey},
     personal::People,
@@ -30,6 +31,10 @@ pub enum VerifyError {
     Archive(#[from] ArchiveError),
     #[error("{0} in the bundle is not valid")]
     Member(&'static str),
+    #[error(transparent)]
+    Copy(#[from] CopyError),
+    #[error("copies of entries can only be compared with a data directory")]
+    CopiedEntry,
 }
 
 /// The positions of a bundle's members, in the order of [`MEMBERS`].
@@ -112,7 +117,7 @@ pub fn read<R: Read + Seek, W: io::Write>(
 /// Verifies a bundle.
 ///
 /// # Errors
-/// If the file is not a bundle at all. Every other problem is a fault in the report.
+/// If the file is not a bundle at all, or a copy cannot be used. Every other problem is a fault in the report.
 pub fn bundle<R: Read + Seek>(
     mut file: R,
     trusted: TrustedInputs<'_>,
@@ -167,7 +172,7 @@ pub fn bundle<R: Read + Seek>(
     for signed in &notes {
         walk.expect(&signed.checkpoint, "the bundle's checkpoint");
     }
-    walk.expect_outside(&trust, trusted.outside);
+    expect_copies(&mut walk, &trust, trusted.outside)?;
     records(
         &mut file,
         members.range_of(bundle::RECORDS)?,
@@ -190,6 +195,23 @@ pub fn bundle<R: Read + Seek>(
         ));
     }
     Ok(report)
+}
+
+fn expect_copies(
+    walk: &mut LogVerifier,
+    trust: &Trust,
+    mut copies: ExternalCopies<'_>,
+) -> Result<(), VerifyError> {
+    while walk.report.wants_copies()
+        && let Some(copied) = copies.next()
+    {
+        match copied? {
+            Copied::Checkpoint(signed) => walk.expect_copy(trust, &signed),
+            Copied::Entry { .. } => return Err(VerifyError::CopiedEntry),
+            Copied::Truncated => walk.report.truncated_copies += 1,
+        }
+    }
+    Ok(())
 }
 
 fn text<R: Read + Seek>(

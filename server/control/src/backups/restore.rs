@@ -128,10 +128,7 @@ impl Restore {
         let folder = self.work.path();
         check_database(&folder.join(STORE_FILE), &SCHEMA).await?;
         check_database(&folder.join(AUDIT_FILE), &quorate_audit_log::SCHEMA).await?;
-        let trusted = TrustedInputs {
-            keys: options.keys.as_deref().unwrap_or_default(),
-            outside: &[],
-        };
+        let trusted = TrustedInputs::of_keys(options.keys.as_deref().unwrap_or_default());
         let report = verify_log(folder, trusted).await?;
         if !report.holds() && !options.accepts_log_faults {
             let faults = report.faults().join("; ");

@@ -10,10 +10,10 @@ use std::{
 };
 
 use futures::future::BoxFuture;
-use quorate_audit_verify::external_copies::ExternalCopies;
+use quorate_audit_verify::{external_copies::ExternalCopies, verify::TrustedInputs};
 use quorate_control::{
     AuditSink, CopyDelivery, CopyKind, DeliveryContent, FileSink, NewestCopy, SinkSettings,
-    verify_copied_entries, verify_log,
+    verify_log,
 };
 use quorate_model::{
     Issue, IssueCode, Severity,
@@ -331,15 +331,9 @@ async fn entries_copied_to_file_reveal_replacement() {
     fixture.control.stop().await;
     let kept = std::fs::read_to_string(&file).unwrap();
     let held = async |kept: &str| {
-        let mut gathered = ExternalCopies::default();
-        gathered.read(kept).unwrap();
-        let known = quorate_audit_verify::verify::TrustedInputs::default();
-        let directory = fixture.directory.path();
-        let mut report = verify_log(directory, known).await.unwrap();
-        verify_copied_entries(directory, &gathered, &mut report)
-            .await
-            .unwrap();
-        report
+        let outside = ExternalCopies::of_reader("copy".to_owned(), kept.as_bytes());
+        let known = TrustedInputs { keys: &[], outside };
+        verify_log(fixture.directory.path(), known).await.unwrap()
     };
     let report = held(&kept).await;
     assert!(report.faults().is_empty(), "{report}");
@@ -352,6 +346,9 @@ async fn entries_copied_to_file_reveal_replacement() {
             .contains("differs from its external copy"),
         "{report}"
     );
+    // A genuine copy does not hide another one.
+    let report = held(&format!("{other}{kept}")).await;
+    assert_eq!(report.faults().len(), 1, "{report}");
     // The copy has more entries than the log: the newest were deleted here.
     let more = format!("{kept}{{\"seq\":400,\"text\":\"later\"}}\n");
     let report = held(&more).await;

@@ -74,10 +74,7 @@ async fn report_includes_bundle_and_is_deterministic() {
         .join("\n");
     let keys = verifier_keys(&keys).unwrap();
     let content = bytes(&mut bundle);
-    let known = TrustedInputs {
-        keys: &keys,
-        outside: &[],
-    };
+    let known = TrustedInputs::of_keys(&keys);
     let verified = verify::bundle(std::io::Cursor::new(&content), known).unwrap();
     assert!(verified.holds(), "{verified}");
     assert_eq!((verified.size, verified.shown), (size, 2));

@@ -8,6 +8,7 @@ use std::{
 
 use quorate_audit_verify::{
     checkpoint::Signed,
+    external_copies::ExternalCopies,
     note::{VerifierKey, verifier_keys},
     report::Report,
     verify::{self, TrustedInputs},
@@ -58,6 +59,7 @@ pub async fn keys(control: &Control) -> Vec<VerifierKey> {
 }
 
 pub async fn verified(directory: &Path, keys: &[VerifierKey], outside: &[Signed]) -> Report {
+    let outside = ExternalCopies::of_checkpoints(outside);
     verify_log(directory, TrustedInputs { keys, outside })
         .await
         .unwrap()
@@ -90,7 +92,7 @@ pub fn bytes(export: &mut Export) -> Vec<u8> {
 }
 
 pub fn bundle(bytes: &[u8], keys: &[VerifierKey]) -> Report {
-    let known = TrustedInputs { keys, outside: &[] };
+    let known = TrustedInputs::of_keys(keys);
     verify::bundle(std::io::Cursor::new(bytes), known).unwrap()
 }
 

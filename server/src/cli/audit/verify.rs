@@ -1,6 +1,8 @@
 //! `quorate audit verify` for a data directory. `quorate_ctl` verifies exported files.
 
-use quorate_audit_verify::verify::TrustedInputs;
+use std::fs::File;
+
+use quorate_audit_verify::{external_copies::ExternalCopies, verify::TrustedInputs};
 use quorate_control::{ControlError, DataVersion, current_signing_keys, listed_signing_keys};
 use quorate_ctl::{
     Exit,
@@ -35,12 +37,13 @@ async fn check_directory(arguments: &VerifyAuditArgs) -> anyhow::Result<Exit> {
     }
     let known = TrustedInputs {
         keys: &keys,
-        outside: &copies.checkpoints,
+        outside: ExternalCopies::of_files(copies, |path| {
+            privileges::as_caller(|| File::open(path))
+        }),
     };
     let mut report = quorate_control::verify_log(&arguments.what, known)
         .await
         .map_err(ControlError::from)?;
-    quorate_control::verify_copied_entries(&arguments.what, &copies, &mut report).await?;
     if arguments.lacks_key() && report.holds() {
         if current.is_empty() {
             return Ok(refuse_without_key("the log is not verified"));

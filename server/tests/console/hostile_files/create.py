@@ -58,6 +58,11 @@ for name in ["small.tlog-proof", "huge.tlog-proof.json"]:
 with open("repeated.checkpoints", "wb") as file:
     checkpoint = f"{'a' * 20_000}\n1\n{'A' * 43}=\n\n\N{EM DASH} log AAAAAAAA\n".encode()
     file.write(checkpoint * (32 * MIB // len(checkpoint)))
+with open("forged.checkpoints", "wb") as file:
+    for size in range(1_000_000):
+        file.write(f"log\n{size}\n{'A' * 43}=\n\n\N{EM DASH} log AAAAAAAA\n".encode())
+with open("forged.entries", "wb") as file:
+    file.writelines(b'{"seq":%d}\n' % seq for seq in range(1, 5_000_000))
 with open("secret.toml", "w") as file:
     file.write(f'[server]\ndata_dir = "{os.getcwd()}/data"\n')
     file.write('[[clusters]]\nname = "bao"\nkind = "openbao"\n')

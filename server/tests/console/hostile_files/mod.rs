@@ -9,7 +9,7 @@ const MOST_SECONDS: f64 = 2.0;
 const MOST_KILOBYTES: f64 = 200_000.0;
 
 /// Each command, with a part of the reason that it prints.
-const REFUSALS: [(&str, &str); 17] = [
+const REFUSALS: [(&str, &str); 19] = [
     ("snapshot verify long-name.gz", "limit"),
     ("snapshot verify zeros.gz", "limit"),
     ("snapshot verify shared-pages.snap", "is not valid"),
@@ -27,10 +27,18 @@ const REFUSALS: [(&str, &str); 17] = [
         "restore long-header.age --identity /dev/zero --key keys --data data",
         "limit",
     ),
-    ("audit verify huge --key keys --checkpoint huge", "limit"),
+    ("audit verify log.tar --no-key --checkpoint huge", "limit"),
     (
-        "audit verify huge --key keys --checkpoint repeated.checkpoints",
-        "repeated checkpoints per file",
+        "audit verify log.tar --no-key --checkpoint repeated.checkpoints",
+        "further external copies were not checked",
+    ),
+    (
+        "audit verify log.tar --no-key --checkpoint forged.checkpoints",
+        "further external copies were not checked",
+    ),
+    (
+        "audit verify log.tar --no-key --checkpoint forged.entries",
+        "only be compared with a data directory",
     ),
     ("audit verify huge --key /dev/zero", "limit"),
     ("audit verify huge.manifest --key keys", "limit"),
@@ -56,6 +64,8 @@ fn hostile_files_are_refused_within_two_seconds_and_200_mb() {
     assert!(created.unwrap().success());
     let key = SigningKey::of_seed("log", [1; 32]).unwrap();
     std::fs::write(folder.path().join("keys"), key.public().to_string()).unwrap();
+    let bundle = include_bytes!("../../../../fuzz/corpus/bundle/whole");
+    std::fs::write(folder.path().join("log.tar"), bundle).unwrap();
     new_identity(&folder.path().join("identity"));
 
     let mut failures = Vec::new();

@@ -187,10 +187,8 @@ async fn finish_open_work(data: &Path) {
 
     console.stop().await;
     assert!(!data.join("unreadable-rows.jsonl").exists());
-    let trusted = TrustedInputs {
-        keys: &[signing_key().public().clone()],
-        outside: &[],
-    };
+    let keys = [signing_key().public().clone()];
+    let trusted = TrustedInputs::of_keys(&keys);
     let report = verify_log(data, trusted).await.unwrap();
     assert!(report.is_complete(), "{report}");
 }
