@@ -106,14 +106,20 @@ struct CopyReader<R> {
     /// `None` once the file has ended, or turned out not to be a file of checkpoints.
     notes: Option<CheckpointReader>,
     has_note: bool,
+    /// Nothing complete was found yet. Such a file would pass without being compared.
     is_empty: bool,
 }
 
 impl<R: BufRead> CopyReader<R> {
     fn read(&mut self) -> io::Result<Option<Copied>> {
         let copied = self.find()?;
-        if std::mem::take(&mut self.is_empty) && copied.is_none() {
-            return Err(invalid("it contains no checkpoints and no entries"));
+        match copied {
+            Some(Copied::Truncated) => {}
+            Some(_) => self.is_empty = false,
+            None if std::mem::take(&mut self.is_empty) => {
+                return Err(invalid("it has no complete checkpoint or entry"));
+            }
+            None => {}
         }
         Ok(copied)
     }
@@ -261,8 +267,8 @@ mod tests {
 
     #[test]
     fn refuses_files_without_copies_or_with_a_damaged_checkpoint() {
-        for text in ["", "nothing\n"] {
-            let reason = "cannot use copy: it contains no checkpoints and no entries";
+        for text in ["", "nothing\n", "{\"seq\":4,\"te\n"] {
+            let reason = "cannot use copy: it has no complete checkpoint or entry";
             assert_eq!(read(text).unwrap_err(), reason);
         }
         let torn = &note(2)[..30];

@@ -110,7 +110,7 @@ impl LogVerifier {
         self.marks_sorted = false;
     }
 
-    /// An external copy must be signed by a trusted key, and be a prefix of this log. Only those take memory.
+    /// An external copy must be signed by a trusted key, and be a prefix of this log. A rejected one is not kept.
     pub fn expect_copy(&mut self, trust: &Trust, signed: &Signed) {
         let Checkpoint { origin, size, root } = &signed.checkpoint;
         if *origin != trust.origin {
