@@ -45,6 +45,7 @@ pub trait Driver: Send + Sync {
     async fn confirm_replication(
         &self,
         members: &[MemberId],
+        writes: Writes,
         deadline: Duration,
     ) -> Option<Vec<MemberId>>;
 
@@ -152,6 +153,13 @@ pub enum Depth {
     Evidence,
     /// Everything, from every member.
     Complete,
+}
+
+/// Whether [`Driver::confirm_replication`] may add an entry to the cluster's log. A proof without one can be slower.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Writes {
+    Allowed,
+    Forbidden,
 }
 
 /// What [`Driver::test_restart`] is for.

@@ -35,7 +35,7 @@ use probe::{GROUP, NodeResponse};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
     Applied, Depth, Diagnosis, Driver, LockError, LockReading, PollContext, RecoveryNodes,
-    RestartTest, SnapshotTarget,
+    RestartTest, SnapshotTarget, Writes,
 };
 use quorate_model::{
     Action, Kind, LockRecord, MemberId, NodeProbe, Observation, PortState, RecoveryOperation, Step,
@@ -357,6 +357,7 @@ impl Driver for Agent {
     async fn confirm_replication(
         &self,
         members: &[MemberId],
+        _writes: Writes,
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
         let until = (Instant::now() + deadline).into_std();

@@ -44,7 +44,7 @@ use leader::{LeaderDetails, Memory};
 use pages::Pages;
 use probe::{MemberStatus, NodeResponse};
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget,
+    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget, Writes,
 };
 use quorate_model::{
     Answer, Kind, LockRecord, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step,
@@ -272,8 +272,13 @@ impl Backend for Etcd {
         self.write_lock_key(last, record).await
     }
 
-    async fn confirm_replication(&self, members: &[MemberId], deadline: Duration) -> Vec<MemberId> {
-        self.confirm_replicated(members, deadline).await
+    async fn confirm_replication(
+        &self,
+        members: &[MemberId],
+        writes: Writes,
+        deadline: Duration,
+    ) -> Vec<MemberId> {
+        self.confirm_replicated(members, writes, deadline).await
     }
 
     fn start_slow_readings(&self) {

@@ -42,7 +42,7 @@ pub use login::{TokenLogin, TokenLoginMethod};
 use permissions::Permissions;
 use probe::{NodeClient, NodeResponse, Responder, ServerStatus};
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget,
+    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget, Writes,
 };
 use quorate_model::{
     Answer, Kind, LockRecord, MemberId, Membership, NodeProbe, Note, Observation, SelfReport, Step,
@@ -333,8 +333,13 @@ impl Backend for Openbao {
         self.write_lock_entity(last, record).await
     }
 
-    async fn confirm_replication(&self, members: &[MemberId], deadline: Duration) -> Vec<MemberId> {
-        self.confirm_replicated(members, deadline).await
+    async fn confirm_replication(
+        &self,
+        members: &[MemberId],
+        writes: Writes,
+        deadline: Duration,
+    ) -> Vec<MemberId> {
+        self.confirm_replicated(members, writes, deadline).await
     }
 
     fn start_slow_readings(&self) {

@@ -32,7 +32,8 @@ use membership_status::current_members;
 use memory::Memory;
 use probe::{ControllerClient, ControllerStatus, NodeResponse};
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget, following,
+    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget, Writes,
+    following,
 };
 use quorate_model::{
     Kind, LockRecord, MemberId, Membership, NodeProbe, Observation, SelfReport, Step, Timestamp,
@@ -206,6 +207,7 @@ impl Backend for Openziti {
     async fn confirm_replication(
         &self,
         _members: &[MemberId],
+        _writes: Writes,
         deadline: Duration,
     ) -> Vec<MemberId> {
         tokio::time::sleep(LEADER_LOST_AFTER.min(deadline)).await;

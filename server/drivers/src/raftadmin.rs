@@ -32,7 +32,7 @@ use probe::{NodeResponse, probe_node, stats};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
     Applied, Depth, Diagnosis, Driver, LockError, LockReading, PollContext, RestartTest,
-    SnapshotTarget,
+    SnapshotTarget, Writes,
 };
 use quorate_model::{
     LockRecord, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
@@ -171,6 +171,7 @@ impl Driver for Raftadmin {
     async fn confirm_replication(
         &self,
         members: &[MemberId],
+        _writes: Writes,
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
         Some(Self::confirm_replication(self, members, deadline).await)

@@ -19,7 +19,7 @@ use parking_lot::{Mutex, RwLock};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
     Applied, Depth, Diagnosis, Driver, Exchange, LockError, LockReading, MemberAddresses,
-    PollContext, RecoveryNodes, RestartTest, SnapshotTarget,
+    PollContext, RecoveryNodes, RestartTest, SnapshotTarget, Writes,
 };
 use quorate_model::{
     Kind, LockRecord, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
@@ -204,10 +204,11 @@ impl Driver for ReloadingDriver {
     async fn confirm_replication(
         &self,
         members: &[MemberId],
+        writes: Writes,
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
         match self.driver() {
-            Some(driver) => driver.confirm_replication(members, deadline).await,
+            Some(driver) => driver.confirm_replication(members, writes, deadline).await,
             None => Some(Vec::new()),
         }
     }

@@ -25,7 +25,7 @@ use node::{Node, Running};
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
     Applied, Depth, Diagnosis, Driver, LockError, LockReading, PollContext, RestartTest,
-    SnapshotTarget, following,
+    SnapshotTarget, Writes, following,
 };
 use quorate_model::{
     LockRecord, MemberId, NodeProbe, NodeState, Observation, PortState, Role, Step, Timestamp,
@@ -382,6 +382,7 @@ impl Driver for Simulated {
     async fn confirm_replication(
         &self,
         _members: &[MemberId],
+        _writes: Writes,
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
         Some(following(&self.observe(deadline).await))

@@ -244,6 +244,29 @@ async fn command_line_exports_and_verifies_while_server_runs() {
         output.contains("copies     1 external checkpoints match"),
         "{output}"
     );
+    std::fs::create_dir(at("empty")).unwrap();
+    for (what, copy, code, cause) in [
+        (at("p"), "outside", 2, "has no log to compare it with"),
+        (
+            at("log.csv.manifest"),
+            "outside",
+            2,
+            "has no log to compare it with",
+        ),
+        (data.clone(), "empty", 1, "has no files"),
+    ] {
+        let (done, output) = quorate(&[
+            "audit",
+            "verify",
+            &what,
+            "--key",
+            key,
+            "--checkpoint",
+            &at(copy),
+        ]);
+        assert_eq!(done.status.code(), Some(code), "{output}");
+        assert!(output.contains(cause), "{output}");
+    }
     for wrong in [
         &["audit", "export", "--out", "x"][..],
         &["audit", "prove", "1", "--out", "x"],

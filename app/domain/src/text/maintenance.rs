@@ -43,7 +43,7 @@ pub fn maintenance_command(target: &MaintenanceTarget, expect: Expect) -> String
 
 /// `blocked`: the number of clusters that are not ready.
 #[must_use]
-pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize) -> String {
+pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize, can_reserve: bool) -> String {
     let (what, pronoun) = match target {
         MaintenanceTarget::Members { members, .. } if members.len() > 1 => {
             (listed(members), "them")
@@ -54,8 +54,11 @@ pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize) -> String {
         MaintenanceTarget::Pod { .. } => ("this pod".to_owned(), "it"),
     };
     match blocked {
-        0 => format!(
+        0 if can_reserve => format!(
             "It is safe to stop {what}. Start the maintenance first, to reserve this answer."
+        ),
+        0 => format!(
+            "It is safe to stop {what} now. In read-only mode, Quorate cannot reserve this answer."
         ),
         1 => format!("Do not stop {what} yet. One cluster still needs {pronoun}."),
         count => format!("Do not stop {what} yet. {count} clusters still need {pronoun}."),

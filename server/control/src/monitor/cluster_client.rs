@@ -8,7 +8,7 @@ use quorate_audit_log::Intent;
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
     Applied, Depth, Driver, Exchange, LockError, LockReading, PollContext, RestartTest,
-    SnapshotTarget,
+    SnapshotTarget, Writes,
 };
 use quorate_model::{
     LockRecord, MemberId, NodeProbe, Observation, PortState, Step, Timestamp, TrafficReport,
@@ -90,9 +90,10 @@ impl ClusterClient {
     pub(crate) async fn confirm_replication(
         &self,
         members: &[MemberId],
+        writes: Writes,
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
-        let confirming = self.driver.confirm_replication(members, deadline);
+        let confirming = self.driver.confirm_replication(members, writes, deadline);
         let confirming = AssertUnwindSafe(confirming).catch_unwind();
         match tokio::time::timeout(deadline + CONFIRM_GRACE, confirming).await {
             Ok(Ok(proven)) => proven,

@@ -27,6 +27,7 @@ mod grant;
 mod hosts;
 mod locks;
 mod members;
+mod preview;
 mod request;
 mod transfer;
 mod verdicts;

@@ -32,6 +32,7 @@ const READ_ONLY: &[&str] = &[
     "changes.list",
     "changes.running",
     "maintenance.preview",
+    "maintenance.dry_run",
     "maintenance.resolve",
     "maintenance.hosts",
     "maintenance.host",

@@ -131,6 +131,7 @@ const WITHOUT_PERMISSION: [(&str, &[&str]); 6] = [
             "changes.list",
             "changes.running",
             "maintenance.preview",
+            "maintenance.dry_run",
             "maintenance.resolve",
             "maintenance.hosts",
             "maintenance.host",

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use quorate_driver_api::{
-    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget,
+    Applied, Depth, Diagnosis, LockError, LockReading, RestartTest, SnapshotTarget, Writes,
 };
 use quorate_model::{
     Answer, Kind, LockRecord, Member, MemberId, Membership, NodeProbe, Note, Observation,
@@ -104,7 +104,12 @@ pub(crate) trait Backend: Sized + Send + Sync {
 
     /// The `members` to which the leader replicates, as `Driver::confirm_replication`. Earlier
     /// polls prove nothing; see `replication` for two kinds of proof.
-    async fn confirm_replication(&self, members: &[MemberId], deadline: Duration) -> Vec<MemberId>;
+    async fn confirm_replication(
+        &self,
+        members: &[MemberId],
+        writes: Writes,
+        deadline: Duration,
+    ) -> Vec<MemberId>;
 
     /// As `Driver::read_lock`.
     async fn read_lock(&self) -> Result<LockReading, LockError>;

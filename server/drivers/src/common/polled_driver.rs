@@ -10,7 +10,7 @@ use futures::future::join_all;
 use quorate_domain::groups::GroupTable;
 use quorate_driver_api::{
     Applied, Depth, Diagnosis, Driver, LockError, LockReading, PollContext, RecoveryNodes,
-    RestartTest, SnapshotTarget,
+    RestartTest, SnapshotTarget, Writes,
 };
 use quorate_model::{
     LockRecord, MemberId, NodeProbe, Note, Observation, PortState, Step, Timestamp, TrafficReport,
@@ -163,9 +163,14 @@ impl<B: Backend + 'static> Driver for PolledDriver<B> {
     async fn confirm_replication(
         &self,
         members: &[MemberId],
+        writes: Writes,
         deadline: Duration,
     ) -> Option<Vec<MemberId>> {
-        Some(self.backend.confirm_replication(members, deadline).await)
+        Some(
+            self.backend
+                .confirm_replication(members, writes, deadline)
+                .await,
+        )
     }
 
     async fn test_restart(&self, test: RestartTest) -> bool {

@@ -46,7 +46,7 @@ pub(crate) async fn storing<F: Future<Output = Option<u64>>>(
 }
 
 /// Checks each member at least once, and again until it is proven or the time is up.
-async fn wait_for_proof<F: Future<Output = bool>>(
+pub(crate) async fn wait_for_proof<F: Future<Output = bool>>(
     members: &[(MemberId, Url)],
     until: Instant,
     is_proven: impl Fn(MemberId, Url) -> F,

@@ -1,13 +1,16 @@
 //! Finds out whether the leader replicates to members now. Listing the alarms goes through the Raft
-//! log, so every member that the leader reaches applies an entry, including learners. A
-//! linearizable read would not reach learners.
+//! log, so every member that the leader reaches applies an entry, including learners.
 //!
 //! The leader must also receive the acknowledgements: a member that cannot send still names its leader and
 //! applies its entries.
+//!
+//! Without an entry, a voter proves both directions with a linearizable read, for which it asks the leader.
+//! Learners refuse such reads.
 
 use std::time::{Duration, Instant};
 
 use prost::Message;
+use quorate_driver_api::Writes;
 use quorate_model::{MemberId, Note, Observation};
 use url::Url;
 
@@ -17,7 +20,7 @@ use super::{
     api::{ALARM, AlarmRequest, RANGE, RangeRequest, call},
     late_status::{Polled, SLOW_CALL},
 };
-use crate::common::replication::applied_after;
+use crate::common::replication::{applied_after, wait_for_proof};
 
 impl Etcd {
     /// If most voters do not respond to Quorate, asks one that does for a linearizable read. That succeeds
@@ -41,31 +44,28 @@ impl Etcd {
                 .is_some_and(|says| says.names_leader.is_some())
         })?;
         let url = self.cluster.state().url_of(&node.id)?;
+        let is_confirmed = self.reads_linearizably(&url, wait).await;
+        is_confirmed.then(|| Note::QuorumConfirmed {
+            member: node.id.clone(),
+        })
+    }
+
+    async fn reads_linearizably(&self, url: &Url, wait: Duration) -> bool {
         let read = RangeRequest {
             key: vec![0],
             is_serializable: false,
             is_count_only: true,
         };
         let token = self.session.token();
-        self.api
-            .read_separately(call(
-                &url,
-                RANGE,
-                read.encode_to_vec(),
-                token.as_ref(),
-                wait,
-            ))
-            .await
-            .ok()?;
-        Some(Note::QuorumConfirmed {
-            member: node.id.clone(),
-        })
+        let read = call(url, RANGE, read.encode_to_vec(), token.as_ref(), wait);
+        self.api.read_separately(read).await.is_ok()
     }
 
     /// The members of `wanted` to which the leader replicated after this call began.
     pub(super) async fn confirm_replicated(
         &self,
         wanted: &[MemberId],
+        writes: Writes,
         deadline: Duration,
     ) -> Vec<MemberId> {
         let until = Instant::now() + deadline;
@@ -76,6 +76,17 @@ impl Etcd {
         // etcd 3.4 reports its status without reading the token, so polls do not notice one that hangs.
         self.renew_token(&leader).await;
         let wait = self.cluster.status_timeout;
+        let members = self.cluster.state().addresses(wanted);
+        // Only a store that responds proves anything, however slow it is.
+        let patience = || {
+            let left = until.saturating_duration_since(Instant::now());
+            left.min(SLOW_CALL / 2).max(wait)
+        };
+        if writes == Writes::Forbidden {
+            let reads =
+                |_, url: Url| async move { self.reads_linearizably(&url, patience()).await };
+            return wait_for_proof(&members, until, reads).await;
+        }
         let Ok(Polled { status: before, .. }) = self.read_status_or_raft(&leader, wait).await
         else {
             return Vec::new();
@@ -86,14 +97,8 @@ impl Etcd {
         if self.api.read(list).await.is_err() {
             return Vec::new();
         }
-        let members = self.cluster.state().addresses(wanted);
         let applied_at = |url: Url| async move {
-            // Only a store that responds proves anything, however slow it is.
-            let left = until.saturating_duration_since(Instant::now());
-            let status = self
-                .read_status(&url, left.min(SLOW_CALL / 2).max(wait))
-                .await
-                .ok()?;
+            let status = self.read_status(&url, patience()).await.ok()?;
             Some(status.applied_index)
         };
         let applied = applied_after(before.commit_index, &members, until, applied_at).await;

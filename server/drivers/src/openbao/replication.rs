@@ -3,6 +3,7 @@
 //! With default settings, a follower notices the loss of its leader only after up to three heartbeat
 //! timeouts, 15 s, and so does the leader. So their earlier reports do not prove enough. A write that
 //! a follower forwards to the leader and then applies proves both directions within milliseconds.
+//! Without a write, the proof waits until they would have noticed.
 
 use std::{
     slice,
@@ -10,7 +11,7 @@ use std::{
 };
 
 use futures::future::join_all;
-use quorate_driver_api::following;
+use quorate_driver_api::{Writes, following};
 use quorate_model::MemberId;
 use serde_json::json;
 use url::Url;
@@ -69,8 +70,15 @@ impl Openbao {
     pub(super) async fn confirm_replicated(
         &self,
         wanted: &[MemberId],
+        writes: Writes,
         deadline: Duration,
     ) -> Vec<MemberId> {
+        if writes == Writes::Forbidden {
+            tokio::time::sleep(LEADER_LOST_AFTER.min(deadline)).await;
+            let mut followers = self.followers().await;
+            followers.retain(|id| wanted.contains(id));
+            return followers;
+        }
         let began = Instant::now();
         let leader = self.cluster.state().leader_url();
         let Some(leader) = leader else {
@@ -86,7 +94,7 @@ impl Openbao {
         let proofs = proofs.map(|member| self.prove(member, before, began, deadline));
         let proofs = join_all(proofs).await;
         let followers = if proofs.contains(&Proof::IfFollowing) {
-            following(&polling::poll(self, self.cluster.status_timeout * 2).await)
+            self.followers().await
         } else {
             Vec::new()
         };
@@ -97,6 +105,10 @@ impl Openbao {
             Proof::IfFollowing => followers.contains(id),
         });
         proven.map(|((id, _), _)| id).collect()
+    }
+
+    async fn followers(&self) -> Vec<MemberId> {
+        following(&polling::poll(self, self.cluster.status_timeout * 2).await)
     }
 
     /// `before`: the index that the leader had committed when the proof `began`.

@@ -14,6 +14,7 @@ impl Driver for TestDriver {
     async fn confirm_replication(
         &self,
         _members: &[MemberId],
+        _writes: Writes,
         _deadline: Duration,
     ) -> Option<Vec<MemberId>> {
         None

@@ -20,7 +20,7 @@ pub(super) async fn start(mut call: RestCall<StartMaintenance>) -> RestResult<St
     if is_dry_run {
         let maintenance = &call.console.control.maintenance;
         let preview = maintenance
-            .preview(&call.operator, &request.target, request.expect)
+            .dry_run(&call.operator, &request.target, request.expect)
             .await?;
         if !preview.ready {
             let preview = Box::new(preview);

@@ -1,9 +1,12 @@
 //! Stops that the last poll would allow, although writes would end.
 
+use quorate_model::Kind;
 use quorate_test_base::wait;
 use serde_json::{Value, json};
 
-use super::servers::{followers, healthy, issue, read, request_stop, serve_openbao, start_openbao};
+use super::servers::{
+    Real, followers, healthy, issue, read, request_stop, serve_openbao, start_openbao,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn standby_that_keeps_restarting_holds_back_other_stops() {
@@ -86,4 +89,34 @@ async fn read_only_server_says_that_the_leader_of_openbao_may_not_stop() {
     let preview = request_stop(&program, &leader, json!({ "dry_run": true })).await;
     let preview = format!("{preview:?}");
     assert!(preview.contains("transfer leadership first"), "{preview}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn read_only_server_answers_without_a_write() {
+    let answer = async |real: &Real| {
+        let program = real.serve("read_only = true").await;
+        let members = followers(&healthy(&program).await);
+        let answer = request_stop(&program, &members[0], json!({ "dry_run": true })).await;
+        let sentence = answer.unwrap()["sentence"].to_string();
+        assert!(sentence.contains("cannot reserve"), "{sentence}");
+    };
+    let real = Real::start(Kind::Etcd, 3).await;
+    let Real::Etcd(cluster) = &real else { panic!() };
+    let leader = cluster.settled_leader().await;
+    let index = async || cluster.status(&leader).await.unwrap()["raftIndex"].clone();
+    let before = index().await;
+    answer(&real).await;
+    assert!(before.is_string());
+    assert_eq!(index().await, before);
+
+    let real = Real::start(Kind::Openbao, 3).await;
+    let Real::Openbao(cluster) = &real else {
+        panic!()
+    };
+    let leader = cluster.leader().await.unwrap();
+    let index = async || cluster.get(&leader, "sys/leader").await.1["raft_committed_index"].clone();
+    let before = index().await;
+    answer(&real).await;
+    assert!(before.is_u64());
+    assert_eq!(index().await, before);
 }

@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_driver_api::Writes;
 use quorate_model::{Kind, MemberId};
 use quorate_test_console::console::watching::{Console, act, driver, member};
 use quorate_test_support::{
@@ -141,7 +142,7 @@ async fn cut_off_voter_does_not_void_proof_of_others() {
 
     cluster.network.as_ref().unwrap().cut(cut);
     let members = [healthy, cut].map(MemberId::from);
-    let proven = driver.confirm_replication(&members, Duration::from_secs(8));
+    let proven = driver.confirm_replication(&members, Writes::Allowed, Duration::from_secs(8));
     assert_eq!(proven.await, Some(vec![MemberId::from(healthy)]));
     console.done(&act("remove", cut)).await;
     console.running.stop().await;

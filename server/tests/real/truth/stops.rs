@@ -55,11 +55,13 @@ impl Trouble {
 type Case = (Trouble, usize);
 
 /// The whole short round, and the beginning of the long one.
-const FIRST_CASES: [Case; 4] = [
+const FIRST_CASES: [Case; 6] = [
     (Trouble::None, 0),
     (Trouble::CutBetweenFollowers, 0),
     (Trouble::CutOneWay { from: 1, to: 2 }, 1),
     (Trouble::SlowDisk(1), 0),
+    (Trouble::CutOneWay { from: 0, to: 1 }, 2),
+    (Trouble::CutOneWay { from: 1, to: 0 }, 2),
 ];
 
 /// Each fault with each member, in random order.
@@ -114,6 +116,9 @@ async fn run<S: StopSubject>(subject: S, is_read_only: bool, grants: u32) {
     for (trouble, target) in FIRST_CASES {
         round.stage(trouble, target, Duration::ZERO).await;
     }
+    if !is_read_only {
+        round.require_proof_in_dry_run().await;
+    }
     let mut cases = Vec::new();
     while round.score.grants < grants {
         let Some((trouble, target)) = cases.pop() else {
@@ -160,16 +165,38 @@ impl<S: StopSubject> Round<S> {
                     .iter()
                     .all(|member| member["participation"]["reason"].is_null())
         };
+        // Kills without a grant count as flapping, for up to ten minutes.
         self.console
-            .wait_for_view("the recovery", 300, is_healthy)
+            .wait_for_view("the recovery", 660, is_healthy)
             .await
+    }
+
+    /// The leader is first.
+    async fn healthy_members(&self) -> Vec<String> {
+        let view = self.wait_until_all_write().await;
+        let mut members = self.subject.voters();
+        members.sort_by_key(|id| view["leader"]["member"] != *id);
+        members
+    }
+
+    /// No poll shows the cut yet.
+    async fn require_proof_in_dry_run(&mut self) {
+        let members = self.healthy_members().await;
+        let request = json!({ "dry_run": true });
+        let answer = self
+            .console
+            .request_stop(&members[2], request.clone())
+            .await;
+        assert_eq!(answer.unwrap()["ready"], true);
+        self.subject.cut_link(&members[1], &members[0]);
+        let answer = self.console.request_stop(&members[2], request).await;
+        assert!(answer.is_err(), "{answer:?}");
+        self.heal(&members[2]).await;
     }
 
     /// Requests the stop `pause` after the fault has begun.
     async fn stage(&mut self, trouble: Trouble, target: usize, pause: Duration) {
-        let view = self.wait_until_all_write().await;
-        let mut members = self.subject.voters();
-        members.sort_by_key(|id| view["leader"]["member"] != *id);
+        let members = self.healthy_members().await;
         for [from, to] in trouble.cut_links() {
             self.subject.cut_link(&members[from], &members[to]);
         }

@@ -9,9 +9,8 @@ use std::collections::BTreeSet;
 
 use quorate_model::{
     Action, Check, Class, ClusterName, ClusterView, Hazard, HostState, HostView, IssueCode,
-    LeaderStatus, Level, Maintenance, MaintenanceRequest, MaintenanceState, MemberId, MemberState,
-    MemberView, Picture, PictureMember, ReasonCode, Reservation, Role, StopPreview, StopVerdict,
-    Timestamp, Verb, capability,
+    LeaderStatus, Level, Maintenance, MaintenanceState, MemberId, MemberState, MemberView, Picture,
+    PictureMember, ReasonCode, Reservation, Role, StopVerdict, Timestamp, Verb, capability,
 };
 
 use crate::{
@@ -69,25 +68,6 @@ pub fn check(view: &ClusterView, group_table: Option<&GroupTable>, stop: &Stop<'
     judgement.check_other_work();
     judgement.name_unchecked_parts();
     judgement.verdict(during)
-}
-
-/// The answer for all clusters of a request.
-#[must_use]
-pub fn preview(
-    request: &MaintenanceRequest,
-    clusters: Vec<StopVerdict>,
-    age_ms: u64,
-) -> StopPreview {
-    let target = &request.target;
-    let blocked = clusters.iter().filter(|verdict| !verdict.ready).count();
-    StopPreview {
-        title: text::maintenance_title(target),
-        ready: blocked == 0,
-        sentence: text::stop_sentence(target, blocked),
-        clusters,
-        age_ms,
-        command: text::maintenance_command(target, request.expect),
-    }
 }
 
 /// The followers that the cluster depends on during the stop.

@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use quorate_domain::{preflight, text};
+use quorate_driver_api::Writes;
 use quorate_model::{Change, Check, ClusterView, MemberId, MemberView, ReasonCode, Verb};
 
 use super::{Ending, RunningChange};
@@ -95,7 +96,9 @@ impl RunningChange {
             self.edit(|change| change.waiting_for = Some(waiting));
         }
         let client = &self.monitor.client;
-        client.confirm_replication(&voters, CONFIRM_WITHIN).await
+        client
+            .confirm_replication(&voters, Writes::Allowed, CONFIRM_WITHIN)
+            .await
     }
 
     /// How the change ends if its requester or an approver has lost the permission since.

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use futures::future::join_all;
 use quorate_audit_log::Draft;
 use quorate_domain::{maintenance, preflight, text};
-use quorate_driver_api::RestartTest;
+use quorate_driver_api::{RestartTest, Writes};
 use quorate_model::{
     ClusterName, Level, Maintenance, MaintenanceTarget, MemberId, ReasonCode, StopPreview,
     audit::AuditAction,
@@ -18,6 +18,7 @@ use serde_json::json;
 
 use super::{
     Maintenances, clusters_of, draft, has_member,
+    locks::is_writable,
     verdicts::{Proofs, block},
 };
 use crate::{
@@ -128,13 +129,7 @@ impl Maintenances {
             .iter()
             .map(|monitor| self.move_leadership(monitor, &maintenance, operator));
         let failures: Vec<Option<String>> = join_all(moves).await;
-        let proofs = join_all(
-            monitors
-                .iter()
-                .map(|monitor| self.prove(monitor, &maintenance)),
-        )
-        .await;
-        let proofs: Proofs = proofs.into_iter().flatten().collect();
+        let proofs = self.prove(&monitors, &maintenance).await;
         self.begin_proof(&mut maintenance).await;
         poll(&monitors).await;
         let mut verdicts = self.verdicts(&maintenance, operator, Some(&proofs));
@@ -239,10 +234,27 @@ impl Maintenances {
         self.update(maintenance, requester, Some(entry)).await
     }
 
-    async fn prove(
+    pub(super) async fn prove(
+        &self,
+        monitors: &[Arc<ClusterMonitor>],
+        maintenance: &Maintenance,
+    ) -> Proofs {
+        let proofs = monitors.iter().map(|monitor| {
+            let writes = if is_writable(monitor, monitors) {
+                Writes::Allowed
+            } else {
+                Writes::Forbidden
+            };
+            self.prove_in(monitor, maintenance, writes)
+        });
+        join_all(proofs).await.into_iter().flatten().collect()
+    }
+
+    async fn prove_in(
         &self,
         monitor: &ClusterMonitor,
         maintenance: &Maintenance,
+        writes: Writes,
     ) -> Option<(ClusterName, Vec<MemberId>)> {
         let view = monitor.view(self.core.now());
         let members = members_in(maintenance, monitor);
@@ -252,7 +264,7 @@ impl Maintenances {
         }
         let proven = monitor
             .client
-            .confirm_replication(&voters, CONFIRM_WITHIN)
+            .confirm_replication(&voters, writes, CONFIRM_WITHIN)
             .await?;
         Some((monitor.name().clone(), proven))
     }
@@ -267,7 +279,7 @@ impl Maintenances {
 }
 
 /// A poll that does not finish leaves an old state, which the checks refuse.
-async fn poll(monitors: &[Arc<ClusterMonitor>]) {
+pub(super) async fn poll(monitors: &[Arc<ClusterMonitor>]) {
     join_all(monitors.iter().map(|monitor| monitor.poll(POLL_WAIT))).await;
 }
 

@@ -19,24 +19,15 @@ impl Maintenances {
         self.require_no_refusal(maintenance, operator, held.into_iter().map(Result::err))
     }
 
-    /// A grant that is not written into the cluster does not hold back another Quorate. A second name for a cluster
-    /// has the lock of the first.
+    /// A grant that is not written into the cluster does not hold back another Quorate.
     pub(super) fn require_writable(
         &self,
         maintenance: &Maintenance,
         operator: &Operator,
     ) -> Result<()> {
         let monitors = self.monitors_of(maintenance);
-        let is_writable = |monitor: &ClusterMonitor| !monitor.registration().read_only;
         let refusals = monitors.iter().map(|monitor| {
-            let id = monitor.client.cluster_id();
-            let is_same = |other: &&Arc<ClusterMonitor>| {
-                Arc::ptr_eq(other, monitor) || id.is_some() && other.client.cluster_id() == id
-            };
-            let can_lock = monitors
-                .iter()
-                .filter(is_same)
-                .any(|name| is_writable(name));
+            let can_lock = is_writable(monitor, &monitors);
             let text = text::read_only_grants_nothing();
             (!can_lock).then(|| Check::new(Level::Refuse, ReasonCode::ReadOnly, text))
         });
@@ -64,4 +55,14 @@ impl Maintenances {
         let preview = Box::new(self.preview_of(maintenance, verdicts));
         Err(ControlError::Blocked { preview })
     }
+}
+
+/// Whether Quorate may write to this cluster under one of its names `among` these. A second name has the lock of the first.
+pub(super) fn is_writable(monitor: &ClusterMonitor, among: &[Arc<ClusterMonitor>]) -> bool {
+    let id = monitor.client.cluster_id();
+    among.iter().any(|other| {
+        let is_same =
+            other.name() == monitor.name() || id.is_some() && other.client.cluster_id() == id;
+        is_same && !other.registration().read_only
+    })
 }

@@ -22,30 +22,6 @@ use crate::{
 };
 
 impl Maintenances {
-    /// Whether `target` may stop now, based on a fresh poll. Reserves nothing.
-    ///
-    /// # Errors
-    /// `NotFound` if it has no members; `Invalid`; `NotAllowed` if it has members in a cluster that
-    /// `operator` may not see.
-    pub async fn preview(
-        &self,
-        operator: &Operator,
-        target: &MaintenanceTarget,
-        expect: Expect,
-    ) -> Result<StopPreview> {
-        let maintenance = self.resolve(operator, target, expect).await?;
-        let monitors = self.monitors_of(&maintenance);
-        futures::future::join_all(
-            monitors
-                .iter()
-                .map(|monitor| self.monitor.view_for_change(monitor)),
-        )
-        .await;
-        Ok(self
-            .test_and_judge(&maintenance, operator, |_| super::PREVIEW_TEST)
-            .await)
-    }
-
     /// The maintenance that `target` would get, with its members. Judges and reserves nothing.
     ///
     /// # Errors

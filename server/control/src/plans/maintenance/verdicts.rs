@@ -14,7 +14,9 @@ use quorate_model::{
     StopVerdict, Timestamp,
 };
 
-use super::{Maintenances, QueueStatus, clusters_of, grant::members_in, shown_target};
+use super::{
+    Maintenances, QueueStatus, clusters_of, grant::members_in, locks::is_writable, shown_target,
+};
 use crate::{Operator, monitor::ClusterMonitor};
 
 const TEST_WITHIN: Duration = Duration::from_secs(20);
@@ -74,7 +76,7 @@ impl Maintenances {
         self.in_turn(maintenance, operator, verdicts)
     }
 
-    fn in_turn(
+    pub(super) fn in_turn(
         &self,
         maintenance: &Maintenance,
         operator: &Operator,
@@ -178,20 +180,25 @@ impl Maintenances {
         let ages = monitors
             .iter()
             .filter_map(|monitor| monitor.age(self.core.now()));
-        let mut preview =
-            maintenance::preview(&maintenance.request, verdicts, ages.max().unwrap_or(0));
-        let stops_machine = maintenance
-            .request
-            .target
-            .stops_machines(maintenance.request.expect);
-        preview.sentence = if preview.ready && stops_machine && !maintenance.warnings.is_empty() {
+        let request = &maintenance.request;
+        let blocked = verdicts.iter().filter(|verdict| !verdict.ready).count();
+        let stops_machine = request.target.stops_machines(request.expect);
+        let sentence = if blocked == 0 && stops_machine && !maintenance.warnings.is_empty() {
             text::stop_is_partly_checked()
         } else {
-            let blocked = preview.clusters.iter().filter(|verdict| !verdict.ready);
-            text::stop_sentence(&shown_target(maintenance), blocked.count())
+            let can_reserve = monitors
+                .iter()
+                .all(|monitor| is_writable(monitor, &monitors));
+            text::stop_sentence(&shown_target(maintenance), blocked, can_reserve)
         };
-        preview.title.clone_from(&maintenance.title);
-        preview
+        StopPreview {
+            title: maintenance.title.clone(),
+            ready: blocked == 0,
+            sentence,
+            clusters: verdicts,
+            age_ms: ages.max().unwrap_or(0),
+            command: text::maintenance_command(&request.target, request.expect),
+        }
     }
 }
 

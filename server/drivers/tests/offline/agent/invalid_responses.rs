@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_driver_api::{Applied, Driver, SnapshotTarget};
+use quorate_driver_api::{Applied, Driver, SnapshotTarget, Writes};
 use quorate_model::{Action, Answer, MemberId, Note, Revision, Step};
 use quorate_test_support::contract::checks::{DEADLINE, report};
 use serde_json::{Value, json};
@@ -60,7 +60,9 @@ async fn proof_needs_a_leader_and_its_committed_entries() {
         follower["last_index"] = json!(stored);
         first.set_response("groups/default", leader);
         second.set_response("groups/default", follower);
-        let found = driver.confirm_replication(&voters, Duration::ZERO).await;
+        let found = driver
+            .confirm_replication(&voters, Writes::Allowed, Duration::ZERO)
+            .await;
         assert_eq!(
             found.as_deref(),
             Some(&voters[..proven]),

@@ -1,6 +1,6 @@
 //! Pods keep their names, and their IP addresses go to others.
 
-use quorate_driver_api::{Applied, Depth, PollContext};
+use quorate_driver_api::{Applied, Depth, PollContext, Writes};
 use quorate_drivers::connect;
 use quorate_model::{Action, Answer, Kind};
 use quorate_test_support::{
@@ -35,7 +35,9 @@ async fn stranger_at_a_members_address_gets_no_token() {
             driver.traffic(DEADLINE).await;
             driver.instance(&id.into(), DEADLINE).await;
             driver.probe(&replay.address(id), DEADLINE).await;
-            driver.confirm_replication(&[id.into()], DEADLINE / 4).await;
+            driver
+                .confirm_replication(&[id.into()], Writes::Allowed, DEADLINE / 4)
+                .await;
             for depth in [Depth::Evidence, Depth::Complete] {
                 driver.poll(depth, &PollContext::default(), DEADLINE).await;
             }

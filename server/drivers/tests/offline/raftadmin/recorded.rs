@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use prost::Message;
-use quorate_driver_api::{Applied, Driver};
+use quorate_driver_api::{Applied, Driver, Writes};
 use quorate_drivers::connect;
 use quorate_model::{Action, Answer as NodeAnswer, Kind, Note};
 use quorate_test_support::{
@@ -116,11 +116,15 @@ async fn voter_that_lacks_committed_entries_is_not_proven() {
     let driver = driver(recorded.seeds(&["a"]));
     let voters = [id("b"), id("c")];
     let deadline = Duration::from_secs(3);
-    let proven = driver.confirm_replication(&voters, deadline).await;
+    let proven = driver
+        .confirm_replication(&voters, Writes::Allowed, deadline)
+        .await;
     assert_eq!(proven, Some(vec![id("b")]));
 
     recorded.nodes["a"].answer("Stats", Answer::Message(message("stats-no-quorum")));
-    let proven = driver.confirm_replication(&voters, deadline).await;
+    let proven = driver
+        .confirm_replication(&voters, Writes::Allowed, deadline)
+        .await;
     assert_eq!(proven, Some(Vec::new()), "there is no leader");
 }
 
