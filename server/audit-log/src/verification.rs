@@ -7,6 +7,7 @@ use quorate_audit_verify::{
     note::verifier_keys,
     personal::People,
     report::Report,
+    tree::BLOCK,
     trust::Trust,
     verify::{LogVerifier, TrustedInputs},
 };
@@ -135,7 +136,15 @@ async fn expect_stored(connection: &mut Connection, walk: &mut LogVerifier) -> s
 async fn walk_removed(connection: &mut Connection, walk: &mut LogVerifier) -> sqlx::Result<u64> {
     for block in 0..removals::blocks(&mut *connection).await? {
         let leaves = removals::leaves(&mut *connection, block).await?;
-        for (index, leaf) in (walk.size()..).zip(leaves.unwrap_or_default()) {
+        // Otherwise later hashes would move up, and copies would be compared with others than the signed ones.
+        let Some(leaves) = leaves.filter(|leaves| u64::try_from(leaves.len()) == Ok(BLOCK)) else {
+            let first = block * BLOCK + 1;
+            walk.report.fault(format!(
+                "the hashes of the deleted entries from {first} on are incomplete"
+            ));
+            break;
+        };
+        for (index, leaf) in (walk.size()..).zip(leaves) {
             walk.gap(0, index, leaf);
         }
     }

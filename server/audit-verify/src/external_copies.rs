@@ -4,7 +4,7 @@
 use std::{
     fmt,
     fs::File,
-    io::{self, BufRead, BufReader},
+    io::{self, BufRead, BufReader, Read as _},
     path::{Path, PathBuf},
 };
 
@@ -42,19 +42,50 @@ pub struct CopyError {
     pub cause: io::Error,
 }
 
+/// A file with copies. What is appended to it later may be newer than the log that is verified, so it is not read.
+#[derive(Debug)]
+pub struct CopyFile {
+    path: PathBuf,
+    length: u64,
+}
+
+impl CopyFile {
+    /// The file with its present length.
+    ///
+    /// # Errors
+    /// If it cannot be found.
+    pub fn at(path: &Path) -> io::Result<Self> {
+        let found = path.metadata()?;
+        // A pipe has no length.
+        let length = if found.is_file() {
+            found.len()
+        } else {
+            u64::MAX
+        };
+        Ok(Self {
+            path: path.to_owned(),
+            length,
+        })
+    }
+}
+
 /// The content of all copies, in the order of their files.
 pub struct ExternalCopies<'a>(Box<dyn Iterator<Item = Result<Copied, CopyError>> + Send + 'a>);
 
 impl<'a> ExternalCopies<'a> {
     /// Calls `open` when it gets to a file. A file fails if it has neither a checkpoint nor an entry.
-    pub fn of_files(paths: Vec<PathBuf>, open: fn(&Path) -> io::Result<File>) -> Self {
-        Self(Box::new(paths.into_iter().flat_map(move |path| {
-            let name = path.display().to_string();
-            match open(&path) {
-                Ok(file) => Self::of_reader(name, BufReader::new(file)),
-                Err(cause) => Self(Box::new([Err(CopyError { path: name, cause })].into_iter())),
-            }
-        })))
+    pub fn of_files(files: Vec<CopyFile>, open: fn(&Path) -> io::Result<File>) -> Self {
+        Self(Box::new(files.into_iter().flat_map(
+            move |CopyFile { path, length }| {
+                let name = path.display().to_string();
+                match open(&path) {
+                    Ok(file) => Self::of_reader(name, BufReader::new(file.take(length))),
+                    Err(cause) => {
+                        Self(Box::new([Err(CopyError { path: name, cause })].into_iter()))
+                    }
+                }
+            },
+        )))
     }
 
     /// One file, which errors call `path`.
@@ -263,6 +294,19 @@ mod tests {
         let joined = read(&(notes + "{\"seq\":3}\n")).unwrap();
         assert_eq!(joined.len(), 3);
         assert!(joined.contains(&checkpoint(8)) && joined.contains(&checkpoint(9)));
+    }
+
+    #[test]
+    fn leaves_out_what_a_running_server_appends() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, note(8)).unwrap();
+        let listed = vec![CopyFile::at(file.path()).unwrap()];
+        std::fs::write(&file, note(8) + "\n" + &note(9)).unwrap();
+        let copies = ExternalCopies::of_files(listed, |path| File::open(path));
+        assert_eq!(
+            copies.map(Result::unwrap).collect::<Vec<_>>(),
+            [checkpoint(8)]
+        );
     }
 
     #[test]

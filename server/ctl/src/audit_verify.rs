@@ -12,7 +12,7 @@ use anyhow::Context as _;
 use clap::Args;
 use flate2::read::DeflateDecoder;
 use quorate_audit_verify::{
-    external_copies::ExternalCopies,
+    external_copies::{CopyFile, ExternalCopies},
     manifest::{Digesting, Manifest},
     note::{SignedNote, VerifierKey, verifier_keys},
     report::{PROVED, Report},
@@ -72,7 +72,7 @@ impl VerifyAuditArgs {
     }
 
     /// Reads the keys of `--key`, and lists the files of `--checkpoint`.
-    pub fn trusted(&self) -> anyhow::Result<(Vec<VerifierKey>, Vec<PathBuf>)> {
+    pub fn trusted(&self) -> anyhow::Result<(Vec<VerifierKey>, Vec<CopyFile>)> {
         let keys = public_keys(&self.keys)?;
         let mut copies = Vec::new();
         for path in &self.checkpoints {
@@ -249,9 +249,9 @@ fn not_proved(why: impl Display) -> Exit {
 }
 
 /// Adds a file, or every file in a folder.
-fn list_files(path: &Path, files: &mut Vec<PathBuf>) -> anyhow::Result<()> {
+fn list_files(path: &Path, files: &mut Vec<CopyFile>) -> anyhow::Result<()> {
     if !path.is_dir() {
-        files.push(path.to_owned());
+        files.push(CopyFile::at(path).with_context(|| format!("cannot use {}", path.display()))?);
         return Ok(());
     }
     let mut inside: Vec<PathBuf> = std::fs::read_dir(path)

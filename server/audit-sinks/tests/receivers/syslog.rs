@@ -15,7 +15,7 @@ use quorate_audit_log::{
 };
 use quorate_audit_sinks::{Syslog, SyslogSettings, SyslogTransport, TlsCredentials};
 use quorate_audit_verify::{
-    external_copies::{Copied, ExternalCopies},
+    external_copies::{Copied, CopyFile, ExternalCopies},
     note::verifier_keys,
     report::Report,
     verify::TrustedInputs,
@@ -109,9 +109,8 @@ fn syslog(name: &str, kind: CopyKind, port: u16, authority: &Authority) -> Syslo
 }
 
 fn copies(folder: &Path) -> ExternalCopies<'static> {
-    ExternalCopies::of_files(vec![folder.join("messages")], |path| {
-        std::fs::File::open(path)
-    })
+    let files = CopyFile::at(&folder.join("messages")).into_iter().collect();
+    ExternalCopies::of_files(files, |path| std::fs::File::open(path))
 }
 
 /// Writes entries and waits until rsyslog has all of them and a checkpoint that covers them.

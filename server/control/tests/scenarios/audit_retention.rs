@@ -180,6 +180,15 @@ async fn remaining_entries_and_old_checkpoints_verify_after_removal() {
             .await
             .holds()
     );
+    attack(
+        fixture.directory.path(),
+        "DELETE FROM leaves WHERE block = 0",
+    )
+    .await;
+    let report = verified(fixture.directory.path(), &public, &[])
+        .await
+        .to_string();
+    assert!(report.contains("from 1 on are incomplete"), "{report}");
 }
 
 #[tokio::test]
