@@ -215,6 +215,8 @@ pub(crate) fn leadership_cannot_move(why: &str) -> String {
 pub(crate) fn not_checked(view: &ClusterView, are_links_known: bool) -> String {
     let parts = [
         (!are_links_known).then_some("whether the followers reach each other"),
+        view.read_only
+            .then_some("whether the followers would store the next write (a test needs one)"),
         view.is_seal_untested
             .then_some("whether the seal works (that needs a snapshot)"),
         Some("whether the files and settings for the next start are intact"),

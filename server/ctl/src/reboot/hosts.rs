@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_api::{
     ClusterResponse, DeploymentResponse, MaintenanceResponse,
     client::ApiClient,
@@ -26,6 +27,8 @@ use crate::{
     wait::Waiter,
 };
 
+/// Each waits for a proof of replication, which takes seconds on some backends.
+const DRY_RUNS_AT_ONCE: usize = 8;
 /// Prints `enabled` or another state if a Quorate server runs there. It also tests sudo.
 const FIND_SERVER: &str =
     "! systemctl is-active --quiet quorate || systemctl is-enabled quorate || true";
@@ -210,13 +213,15 @@ pub async fn select(client: &ApiClient, args: &RebootArgs) -> Result<Vec<RebootH
             "no host fits. `quorate ctl hosts` lists the hosts and their clusters",
         ));
     }
+    let judge = |name: String| async move {
+        let mut waiter = Waiter::new(client, Duration::ZERO);
+        let verdicts = read_verdicts(&mut waiter, &args.request(&name)).await?;
+        Ok::<_, CtlError>((name, verdicts))
+    };
+    let judged = stream::iter(names).map(judge).buffered(DRY_RUNS_AT_ONCE);
+    let judged: Vec<_> = judged.try_collect().await?;
     let mut hosts = Vec::new();
-    for name in names {
-        let verdicts = read_verdicts(
-            &mut Waiter::new(client, Duration::ZERO),
-            &args.request(&name),
-        )
-        .await?;
+    for (name, verdicts) in judged {
         let mut members = Vec::new();
         for listed in known
             .iter()

@@ -73,8 +73,6 @@ impl Etcd {
         let Some(leader) = leader else {
             return Vec::new();
         };
-        // etcd 3.4 reports its status without reading the token, so polls do not notice one that hangs.
-        self.renew_token(&leader).await;
         let wait = self.cluster.status_timeout;
         let members = self.cluster.state().addresses(wanted);
         // Only a store that responds proves anything, however slow it is.
@@ -87,6 +85,8 @@ impl Etcd {
                 |_, url: Url| async move { self.reads_linearizably(&url, patience()).await };
             return wait_for_proof(&members, until, reads).await;
         }
+        // etcd 3.4 reports its status without reading the token, so polls do not notice one that hangs.
+        self.renew_token(&leader).await;
         let Ok(Polled { status: before, .. }) = self.read_status_or_raft(&leader, wait).await
         else {
             return Vec::new();

@@ -24,9 +24,7 @@ impl Maintenances {
         expect: Expect,
     ) -> Result<StopPreview> {
         let maintenance = self.resolve(operator, target, expect).await?;
-        Ok(self
-            .poll_and_judge(&maintenance, operator, |_| PREVIEW_TEST)
-            .await)
+        Ok(self.poll_and_judge(&maintenance, operator).await)
     }
 
     /// The answer that a script may act on. Like a grant, it needs proof that the remaining voters replicate, because
@@ -42,16 +40,24 @@ impl Maintenances {
     ) -> Result<StopPreview> {
         let maintenance = self.resolve(operator, target, expect).await?;
         let monitors = self.monitors_of(&maintenance);
-        // The tests of a grant take turns, so a viewer gets them only where no grant could have to wait.
-        let test_of = |monitor: &ClusterMonitor| {
-            if is_writable(monitor, &monitors) {
-                return PREVIEW_TEST;
-            }
-            RestartTest::Grant {
-                members: members_in(&maintenance, monitor),
-            }
+        let mut preview = self.poll_and_judge(&maintenance, operator).await;
+        // With `read_only`, no transfer and no grant follow that would test the next election.
+        let needs_election = |monitor: &ClusterMonitor| {
+            let view = monitor.view(self.core.now());
+            let members = members_in(&maintenance, monitor);
+            !is_writable(monitor, &monitors) && members.iter().any(|id| view.is_led_by(id))
         };
-        let preview = self.poll_and_judge(&maintenance, operator, test_of).await;
+        if preview.ready && monitors.iter().any(|monitor| needs_election(monitor)) {
+            let test_of = |monitor: &ClusterMonitor| {
+                if !needs_election(monitor) {
+                    return PREVIEW_TEST;
+                }
+                RestartTest::Grant {
+                    members: members_in(&maintenance, monitor),
+                }
+            };
+            preview = self.test_and_judge(&maintenance, operator, test_of).await;
+        }
         if !preview.ready {
             return Ok(preview);
         }
@@ -61,12 +67,7 @@ impl Maintenances {
         Ok(self.in_turn(&maintenance, operator, verdicts))
     }
 
-    async fn poll_and_judge(
-        &self,
-        maintenance: &Maintenance,
-        operator: &Operator,
-        test_of: impl Fn(&ClusterMonitor) -> RestartTest + Send + Sync,
-    ) -> StopPreview {
+    async fn poll_and_judge(&self, maintenance: &Maintenance, operator: &Operator) -> StopPreview {
         let monitors = self.monitors_of(maintenance);
         join_all(
             monitors
@@ -74,6 +75,7 @@ impl Maintenances {
                 .map(|monitor| self.monitor.view_for_change(monitor)),
         )
         .await;
-        self.test_and_judge(maintenance, operator, test_of).await
+        self.test_and_judge(maintenance, operator, |_| PREVIEW_TEST)
+            .await
     }
 }
