@@ -40,7 +40,8 @@ pub trait Driver: Send + Sync {
     async fn apply(&self, step: &Step, target: &SnapshotTarget) -> Applied;
 
     /// The `members` to which the leader has replicated since this call began. Waits for them until
-    /// `deadline`. Called after the change that depends on them is recorded and before it is sent.
+    /// `deadline`, or for up to 30 s where only the backend's own timeouts can show a cut.
+    /// Called after the change that depends on them is recorded and before it is sent.
     /// `None` if the backend checks this itself for each change.
     async fn confirm_replication(
         &self,

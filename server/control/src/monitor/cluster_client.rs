@@ -16,8 +16,8 @@ use quorate_model::{
 use serde_json::Value;
 use tokio::sync::watch;
 
-/// Extra time for a driver that exceeds its deadline.
-const CONFIRM_GRACE: Duration = Duration::from_secs(3);
+/// Extra time for a driver that waits for its backend's timeouts, and then polls.
+const CONFIRM_GRACE: Duration = Duration::from_secs(20);
 
 pub(crate) struct ClusterClient {
     driver: Arc<dyn Driver>,

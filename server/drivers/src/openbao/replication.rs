@@ -58,8 +58,8 @@ enum Proof {
 
 /// A follower that still has its leader after this time has received data from it in the meantime,
 /// and the leader has heard from the follower, if `performance_multiplier` has the default value or a
-/// smaller one.
-const LEADER_LOST_AFTER: Duration = Duration::from_secs(15);
+/// smaller one. It is that long because a node triples its timeouts for up to 30 s after its start.
+const LEADER_LOST_AFTER: Duration = Duration::from_secs(30);
 /// Includes the time in which a majority writes to slow disks.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 const NEXT_TRY: Duration = Duration::from_millis(250);
@@ -74,7 +74,7 @@ impl Openbao {
         deadline: Duration,
     ) -> Vec<MemberId> {
         if writes == Writes::Forbidden {
-            tokio::time::sleep(LEADER_LOST_AFTER.min(deadline)).await;
+            tokio::time::sleep(LEADER_LOST_AFTER).await;
             let mut followers = self.followers().await;
             followers.retain(|id| wanted.contains(id));
             return followers;
@@ -126,7 +126,7 @@ impl Openbao {
             WriteResult::Failed => return Proof::Missing,
             WriteResult::Denied => {
                 // Entries of other clients prove nothing about what the member can send.
-                let is_noticed = began + LEADER_LOST_AFTER.min(deadline);
+                let is_noticed = began + LEADER_LOST_AFTER;
                 tokio::time::sleep_until(is_noticed.into()).await;
                 // Standbys that forward requests read the last leader from their store.
                 if !self.forwards_requests(url) {

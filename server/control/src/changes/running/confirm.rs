@@ -18,8 +18,7 @@ use crate::{
     wording,
 };
 
-/// Longer than any backend needs with default settings. OpenBao takes 15 s if the token may not
-/// write to its cubbyhole.
+/// Longer than a member of any backend needs to store an entry, with default settings.
 pub(crate) const CONFIRM_WITHIN: Duration = Duration::from_secs(20);
 /// Generous, because the change fails without this poll.
 const LAST_POLL_WAIT: Duration = Duration::from_secs(10);
