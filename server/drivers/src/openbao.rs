@@ -87,8 +87,7 @@ pub(crate) struct Memory {
     has_seen_election: bool,
     permissions: Option<Permissions>,
     permissions_at: Option<Instant>,
-    /// Why the permissions could not be read, or not all of them.
-    permissions_error: Option<RequestError>,
+    permissions_failure: Option<permissions::Failure>,
     rejections: Rejections,
     /// The number of logins before the last complete poll.
     logins: u64,
@@ -106,7 +105,7 @@ impl Memory {
             has_seen_election: false,
             permissions: None,
             permissions_at: None,
-            permissions_error: None,
+            permissions_failure: None,
             rejections: Rejections::default(),
             logins: 0,
             forwarding: Forwarding::default(),

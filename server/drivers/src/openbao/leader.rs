@@ -8,7 +8,7 @@ use url::Url;
 use super::{
     Openbao,
     answers::{Autopilot, HaNode, HaStatus, SysLeader, raft_address},
-    permissions,
+    permissions::{self, Failure, PERMISSIONS_TTL, RETRY_AFTER},
     probe::NodeResponse,
     relayed::shared_addresses,
 };
@@ -20,12 +20,6 @@ use crate::{
     http,
     http::RequestError,
 };
-
-/// How long the permissions of the token are cached.
-const PERMISSIONS_TTL: Duration = Duration::from_secs(60);
-
-/// How long to wait after the permissions could not be read.
-const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// Data that only the leader has.
 #[derive(Clone)]
@@ -72,17 +66,18 @@ impl Openbao {
     }
 
     pub(super) async fn refresh_permissions(&self, url: &Url, wait: Duration) {
-        let last = self.cluster.state().memory.permissions_at;
-        if last.is_some_and(|at| at.elapsed() <= PERMISSIONS_TTL) {
-            return;
-        }
-        let end = self
-            .cluster
-            .state()
-            .memory
-            .permissions
-            .as_ref()
-            .map(|known| known.end);
+        let end = {
+            let state = self.cluster.state();
+            let memory = &state.memory;
+            let ttl = match memory.permissions_failure {
+                Some(_) => RETRY_AFTER,
+                None => PERMISSIONS_TTL,
+            };
+            if memory.permissions_at.is_some_and(|at| at.elapsed() <= ttl) {
+                return;
+            }
+            memory.permissions.as_ref().map(|known| known.end)
+        };
         let found = permissions::query_permissions(
             self.node(url, wait),
             end.unwrap_or_default(),
@@ -91,28 +86,35 @@ impl Openbao {
         .await;
         let mut state = self.cluster.state();
         let memory = &mut state.memory;
-        memory.permissions_error = match found {
+        let error = match found {
             Ok((permissions, error)) => {
                 memory.permissions = Some(permissions);
                 error
             }
             Err(why) => Some(why),
         };
-        memory.permissions_at = Some(Instant::now());
-        if let Some(why) = &memory.permissions_error {
+        let now = Instant::now();
+        memory.permissions_at = Some(now);
+        let earlier = memory.permissions_failure.take();
+        if let Some(why) = error {
             tracing::debug!(cluster = %self.name, %why, "cannot read token permissions");
-            // Do not repeat these calls in every poll while the token is invalid.
-            let earlier = PERMISSIONS_TTL.saturating_sub(RETRY_AFTER);
-            memory.permissions_at = Instant::now().checked_sub(earlier);
+            let since = earlier.map_or(now, |earlier| earlier.since);
+            memory.permissions_failure = Some(Failure { why, since });
         }
     }
 
-    /// A token is renewed at half of its lifetime, so it has to be checked before.
+    /// Whether the token cannot wait for the next complete poll, which may be minutes away: its last check has
+    /// failed, or it must be renewed at half of its lifetime.
     pub(super) fn is_token_check_due(&self) -> bool {
         let state = self.cluster.state();
+        let Some(checked) = state.memory.permissions_at else {
+            return false;
+        };
+        if let Some(failure) = &state.memory.permissions_failure {
+            return checked.elapsed() > failure.backoff(checked);
+        }
         let permissions = state.memory.permissions.as_ref();
-        let expires = permissions.and_then(|permissions| permissions.expires);
-        let Some((expires, checked)) = expires.zip(state.memory.permissions_at) else {
+        let Some(expires) = permissions.and_then(|permissions| permissions.expires) else {
             return false;
         };
         let left = Duration::from_millis(expires.since(quorate_clock::now()));

@@ -4,6 +4,7 @@
 use std::{
     collections::BTreeMap,
     sync::{Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
 };
 
 use quorate_model::{Capability, Kind, Note, Timestamp, Verb};
@@ -16,6 +17,12 @@ use super::{
     replies::{SNAPSHOT, is_unexpected, read_data, read_json},
 };
 use crate::http::RequestError;
+
+/// How long the permissions of the token are cached.
+pub(super) const PERMISSIONS_TTL: Duration = Duration::from_secs(60);
+
+/// The least time between checks that fail.
+pub(super) const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 /// The result of the last check, cached because the token or the program changes rarely.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -39,6 +46,41 @@ pub(super) struct Permissions {
     pub uses_left: Option<u64>,
     /// The settings of autopilot; `None` if the token may not read them.
     pub autopilot: Option<AutopilotSettings>,
+}
+
+/// The last check has not read the permissions, or not all of them.
+pub(super) struct Failure {
+    pub why: RequestError,
+    /// When the first of the checks failed that have all failed since.
+    pub since: Instant,
+}
+
+impl Failure {
+    /// The time from the check that failed at `checked` to the next. It doubles.
+    pub(super) fn backoff(&self, checked: Instant) -> Duration {
+        let lasted = checked.saturating_duration_since(self.since);
+        lasted.clamp(RETRY_AFTER, PERMISSIONS_TTL)
+    }
+
+    /// Explains why no change is offered, unless this is the first failure or another issue names it.
+    pub(super) fn note(&self, checked: Instant) -> Option<Note> {
+        let is_silent = matches!(self.why, RequestError::TimedOut(_) | RequestError::Broken);
+        (is_silent && checked > self.since).then(|| Note::EvidenceMissing {
+            what: "the permissions of its token".to_owned(),
+            why: self.why.to_string(),
+        })
+    }
+}
+
+/// Whether the same request may succeed later, although nobody changes the server or the token.
+fn may_pass(why: &RequestError) -> bool {
+    !matches!(
+        why,
+        RequestError::Denied { .. }
+            | RequestError::Status { status: 404, .. }
+            | RequestError::NotJson
+            | RequestError::Shape(_)
+    )
 }
 
 /// An API path, the capabilities it requires, and the action that needs it.
@@ -81,8 +123,8 @@ const fn requirement(
 /// A token that expires within this time and cannot be renewed causes an issue.
 const ENDS_SOON_MS: u64 = 7 * 24 * 3_600_000;
 
-/// Asks an unsealed node which actions exist and which are allowed. Also returns an unexpected error of
-/// a request whose result is optional.
+/// Asks an unsealed node which actions exist and which are allowed. Also returns the error of a request
+/// whose result is optional, if it is worth repeating.
 ///
 /// # Errors
 /// If the node does not answer these requests, or a rate limit rejects one.
@@ -111,7 +153,9 @@ pub(super) async fn query_permissions(
     if let Some(why) = errors.clone().find(|why| why.is_rate_limit()) {
         return Err(why.clone());
     }
-    let error = errors.into_iter().find(|why| is_unexpected(why)).cloned();
+    let unexpected = errors.clone().find(|why| is_unexpected(why));
+    let error = unexpected.or_else(|| errors.into_iter().find(|why| may_pass(why)));
+    let error = error.cloned();
     let (promote, title) = promote?;
     let (demote, _) = demote?;
     let title = title.or_else(|| remove.ok()?.1);

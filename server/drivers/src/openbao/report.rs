@@ -202,6 +202,11 @@ pub(super) fn complete(
         observation
             .capabilities
             .clone_from(&permissions.capabilities);
+    } else if let Some(failure) = &poll.state.memory.permissions_failure
+        && let Some(checked) = poll.state.memory.permissions_at
+        && poll.leader.is_some()
+    {
+        observation.notes.extend(failure.note(checked));
     }
 }
 
@@ -433,8 +438,10 @@ pub(super) fn unexpected_notes(poll: &Poll<'_, Openbao>) -> Vec<Note> {
         }
         notes.extend(unexpected_at(node).map(|text| Note::BackendError { member, text }));
     }
-    let permissions = poll.state.memory.permissions_error.iter();
-    let permissions = permissions.filter(|_| poll.leader.is_some());
+    let failure = poll.state.memory.permissions_failure.as_ref();
+    let permissions = failure
+        .filter(|_| poll.leader.is_some())
+        .map(|failure| &failure.why);
     let errors = poll
         .details
         .into_iter()

@@ -4,6 +4,7 @@ mod check;
 mod input;
 mod login;
 mod mutated;
+mod permissions;
 mod pods;
 mod recorded;
 mod recovery;

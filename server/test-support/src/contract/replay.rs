@@ -47,6 +47,8 @@ pub struct Replay {
 struct Faults {
     /// Nodes that accept requests and never respond.
     mute: BTreeSet<String>,
+    /// Request lines to which no node responds.
+    stalled: BTreeSet<String>,
     /// Request line → bytes after which the response ends.
     cut: BTreeMap<String, usize>,
     /// (node, request line) → another response, in the form of a recording.
@@ -123,6 +125,15 @@ impl Replay {
         self.faults.lock().unwrap().mute.insert(id.to_owned());
     }
 
+    /// No node responds to `line`, until [`Replay::resume`].
+    pub fn stall(&self, line: &str) {
+        self.faults.lock().unwrap().stalled.insert(line.to_owned());
+    }
+
+    pub fn resume(&self, line: &str) {
+        self.faults.lock().unwrap().stalled.remove(line);
+    }
+
     /// From now on every response to `line` ends after this many bytes.
     pub fn cut(&self, line: &str, bytes: usize) {
         let mut faults = self.faults.lock().unwrap();
@@ -196,7 +207,7 @@ async fn answer(State(state): State<NodeState>, request: Request) -> Response {
     };
     state.requests.lock().unwrap().push(received);
     let is_mute = state.faults.lock().unwrap().mute.contains(&state.id);
-    if is_mute {
+    if is_mute || state.faults.lock().unwrap().stalled.contains(&line) {
         std::future::pending::<()>().await;
     }
     let at = (state.id.clone(), line.clone());
