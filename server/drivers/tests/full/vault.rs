@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc};
 
-use quorate_driver_api::{Driver, PollContext};
+use quorate_driver_api::{Driver, PollContext, Writes};
 use quorate_drivers::connect;
 use quorate_model::{Action, Answer, Kind, NodeReport, Note, Role, Secret};
 use quorate_test_base::tools;
@@ -46,6 +46,7 @@ async fn detects_real_vault_and_its_capabilities() {
     assert_is_vault(&all.await, VERSION);
     assert_members_and_leader(&driver.observe(DEADLINE).await, &["n1", "n2", "n3"], "n1");
     assert_check_passes(&driver).await;
+    checks::assert_proves(&driver, Writes::Forbidden, 3).await;
     assert_rejects_unsupported_verbs(&driver, dir.path()).await;
     autopilot_promotes_new_member(&mut cluster, &driver).await;
     run_verbs(&cluster, &driver, dir.path()).await;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_domain::{change::prepare, lag};
-use quorate_driver_api::{Applied, Driver, SnapshotTarget};
+use quorate_driver_api::{Applied, Driver, SnapshotTarget, Writes};
 use quorate_model::{
     Action, Answer, Kind, MemberId, NodeReport, Observation, Role, Step, Verb, capability,
 };
@@ -263,6 +263,17 @@ pub async fn observe_until(
     condition: impl Fn(&Observation) -> bool,
 ) -> Observation {
     wait::for_value(what, seconds, || driver.observe(DEADLINE), condition).await
+}
+
+/// Asserts that the driver proves replication to `expected` of all members.
+pub async fn assert_proves(driver: &Arc<dyn Driver>, writes: Writes, expected: usize) {
+    let has_leader = |observation: &Observation| claims(observation).len() == 1;
+    let observation = observe_until(driver, "a member leads", 60, has_leader).await;
+    let members = observation.membership.unwrap().members;
+    let members: Vec<MemberId> = members.into_iter().map(|member| member.id).collect();
+    let proof = driver.confirm_replication(&members, writes, Duration::from_secs(10));
+    let proven = proof.await.unwrap();
+    assert_eq!(proven.len(), expected, "{proven:?} of {members:?}");
 }
 
 /// Runs all six verbs and confirms each by polling. The new member must already run; its ID is n5.

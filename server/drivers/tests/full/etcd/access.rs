@@ -3,13 +3,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_driver_api::{Applied, Diagnosis, Driver, PollContext};
+use quorate_driver_api::{Applied, Diagnosis, Driver, PollContext, Writes};
 use quorate_drivers::{ConnectionSettings, Login, connect};
 use quorate_model::{Action, ClusterView, Note, Secret, Severity};
 use quorate_test_support::{
     contract::{
         actions::remove,
-        checks::{DEADLINE, apply, observe_until, role},
+        checks::{DEADLINE, apply, assert_proves, observe_until, role},
         replay::Replay,
     },
     etcd::{self, Cluster, Shape, Version, driving::connection},
@@ -148,6 +148,7 @@ async fn assert_session_survives_restarts(cluster: &mut Cluster) {
         },
     )
     .await;
+    assert_proves(&driver, Writes::Forbidden, 3).await;
     // etcd adds no member until the others have been connected for five seconds.
     cluster.accepts_changes().await;
     let address = cluster.new_member("n4").await;

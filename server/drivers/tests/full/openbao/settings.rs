@@ -4,12 +4,13 @@ mod causes;
 
 use std::{path::Path, sync::Arc};
 
-use quorate_driver_api::Driver;
+use quorate_driver_api::{Driver, Writes};
 use quorate_drivers::{ConnectionSettings, connect};
 use quorate_model::{
     ClusterView, IssueCode, Kind, LeaderStatus, MemberView, ResponseStatus, Secret, Verdict,
 };
 use quorate_test_support::{
+    contract::checks::assert_proves,
     load_balancer::LoadBalancer,
     openbao::{Certificate, Cluster, Shape},
 };
@@ -168,6 +169,37 @@ async fn setting_openbao_shared_api_address() {
     assert!(is_led(&watched.poll().await, 2));
     cluster.node_mut(follower).start();
     watched.assert_no_issues().await;
+}
+
+#[tokio::test]
+async fn proves_replication_without_a_write_behind_a_load_balancer() {
+    let mut cluster = Cluster::start(three_voters()).await;
+    let balancer = LoadBalancer::start(cluster.nodes.iter().map(|node| node.api.clone())).await;
+    cluster.advertise(&balancer.address).await;
+    let driver = driver_at(&cluster, &balancer.address);
+    let mut watched = WatchedCluster::new(Arc::clone(&driver));
+    watched.assert_no_issues().await;
+    assert_proves(&driver, Writes::Forbidden, 3).await;
+    let leader = cluster.leader().await.unwrap();
+    let follower = if leader == "n3" { "n2" } else { "n3" };
+    cluster.node_mut(follower).stop().await;
+    assert_proves(&driver, Writes::Forbidden, 2).await;
+}
+
+#[tokio::test]
+async fn proves_replication_without_a_cubbyhole() {
+    let mut cluster = Cluster::start(three_voters()).await;
+    let token = cluster.token_without_default_policy(&["quorate"]).await;
+    let connection = ConnectionSettings {
+        token: Some(Secret::new(token)),
+        ..connection(&cluster)
+    };
+    let driver = connect(connection).unwrap();
+    assert_proves(&driver, Writes::Allowed, 3).await;
+    let leader = cluster.leader().await.unwrap();
+    let follower = if leader == "n3" { "n2" } else { "n3" };
+    cluster.node_mut(follower).stop().await;
+    assert_proves(&driver, Writes::Allowed, 2).await;
 }
 
 #[tokio::test]
