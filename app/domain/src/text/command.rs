@@ -60,8 +60,12 @@ pub(crate) fn argument(value: &str) -> &str {
 
 /// `quorate ctl` with these arguments, and a placeholder for the reason.
 pub(crate) fn with_placeholder(words: &[&str]) -> String {
+    without_reason(words) + NO_REASON_YET
+}
+
+pub(crate) fn without_reason(words: &[&str]) -> String {
     let quoted: Vec<String> = words.iter().copied().map(quoted).collect();
-    format!("quorate ctl {}{NO_REASON_YET}", quoted.join(" "))
+    format!("quorate ctl {}", quoted.join(" "))
 }
 
 /// The command of a plan, for the runner.

@@ -22,8 +22,23 @@ pub fn maintenance_title(target: &MaintenanceTarget) -> String {
     }
 }
 
+/// What an answer to "may this stop now?" is worth.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Assurance {
+    /// A maintenance would prove and reserve it.
+    Reservable,
+    /// In read-only mode, by the last poll.
+    Polled,
+    /// In read-only mode, with a proof of replication.
+    Proved,
+}
+
 #[must_use]
-pub fn maintenance_command(target: &MaintenanceTarget, expect: Expect) -> String {
+pub fn maintenance_command(
+    target: &MaintenanceTarget,
+    expect: Expect,
+    assurance: Assurance,
+) -> String {
     let words: Vec<&str> = match target {
         MaintenanceTarget::Members { cluster, members } => {
             let members = members.iter().map(String::as_str);
@@ -38,12 +53,16 @@ pub fn maintenance_command(target: &MaintenanceTarget, expect: Expect) -> String
     if expect != Expect::Nothing {
         words.extend(["--expect", expect.as_str()]);
     }
-    super::command::with_placeholder(&words)
+    if assurance == Assurance::Reservable {
+        return super::command::with_placeholder(&words);
+    }
+    words.push("--dry-run");
+    super::command::without_reason(&words)
 }
 
 /// `blocked`: the number of clusters that are not ready.
 #[must_use]
-pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize, can_reserve: bool) -> String {
+pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize, assurance: Assurance) -> String {
     let (what, pronoun) = match target {
         MaintenanceTarget::Members { members, .. } if members.len() > 1 => {
             (listed(members), "them")
@@ -53,15 +72,18 @@ pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize, can_reserve: bo
         MaintenanceTarget::Host { .. } => ("this host".to_owned(), "it"),
         MaintenanceTarget::Pod { .. } => ("this pod".to_owned(), "it"),
     };
-    match blocked {
-        0 if can_reserve => format!(
+    match (blocked, assurance) {
+        (0, Assurance::Reservable) => format!(
             "It is safe to stop {what}. Start the maintenance first, to reserve this answer."
         ),
-        0 => format!(
+        (0, Assurance::Polled) => format!(
+            "By the last poll, {what} may stop. In read-only mode, Quorate cannot reserve this answer. Confirm it with a dry run just before the stop."
+        ),
+        (0, Assurance::Proved) => format!(
             "It is safe to stop {what} now. In read-only mode, Quorate cannot reserve this answer."
         ),
-        1 => format!("Do not stop {what} yet. One cluster still needs {pronoun}."),
-        count => format!("Do not stop {what} yet. {count} clusters still need {pronoun}."),
+        (1, _) => format!("Do not stop {what} yet. One cluster still needs {pronoun}."),
+        (count, _) => format!("Do not stop {what} yet. {count} clusters still need {pronoun}."),
     }
 }
 

@@ -97,8 +97,13 @@ async fn read_only_server_answers_without_a_write() {
         let program = real.serve("read_only = true").await;
         let members = followers(&healthy(&program).await);
         let answer = request_stop(&program, &members[0], json!({ "dry_run": true })).await;
-        let sentence = answer.unwrap()["sentence"].to_string();
-        assert!(sentence.contains("cannot reserve"), "{sentence}");
+        let answer = answer.unwrap();
+        let command = answer["command"].as_str().unwrap();
+        let arguments: Vec<&str> = command.split(' ').skip(2).collect();
+        let (code, printed) = program.ctl(&arguments).await;
+        assert_eq!(code, 0, "{command}: {printed}");
+        assert!(printed.contains("It is safe to stop"), "{printed}");
+        assert!(printed.contains("cannot reserve"), "{printed}");
     };
     let real = Real::start(Kind::Etcd, 3).await;
     let Real::Etcd(cluster) = &real else { panic!() };

@@ -1,6 +1,7 @@
 //! Answers "may this stop now?" without a reservation.
 
 use futures::future::join_all;
+use quorate_domain::text::Assurance;
 use quorate_driver_api::RestartTest;
 use quorate_model::{Expect, Maintenance, MaintenanceTarget, StopPreview};
 
@@ -64,7 +65,8 @@ impl Maintenances {
         let proofs = self.prove(&monitors, &maintenance).await;
         poll(&monitors).await;
         let verdicts = self.verdicts(&maintenance, operator, Some(&proofs));
-        Ok(self.in_turn(&maintenance, operator, verdicts))
+        let verdicts = self.in_turn(&maintenance, operator, verdicts);
+        Ok(self.preview_with(&maintenance, verdicts, Assurance::Proved))
     }
 
     async fn poll_and_judge(&self, maintenance: &Maintenance, operator: &Operator) -> StopPreview {

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use quorate_domain::{
     maintenance,
     maintenance::{Queued, Stop},
-    text,
+    text::{self, Assurance},
 };
 use quorate_driver_api::RestartTest;
 use quorate_model::{
@@ -56,11 +56,8 @@ impl Maintenances {
         maintenance: &Maintenance,
         operator: &Operator,
     ) -> StopPreview {
-        self.in_turn(
-            maintenance,
-            operator,
-            self.verdicts(maintenance, operator, None),
-        )
+        let verdicts = self.verdicts(maintenance, operator, None);
+        self.preview_of(maintenance, self.in_turn(maintenance, operator, verdicts))
     }
 
     /// For lists, whose clusters are polled less often than a grant demands.
@@ -73,15 +70,16 @@ impl Maintenances {
         let verdicts = self.verdicts_at(maintenance, operator, None, |monitor| {
             monitor.current_poll_at(now).unwrap_or(now)
         });
-        self.in_turn(maintenance, operator, verdicts)
+        self.preview_of(maintenance, self.in_turn(maintenance, operator, verdicts))
     }
 
+    /// Blocks `verdicts` if an older request goes first.
     pub(super) fn in_turn(
         &self,
         maintenance: &Maintenance,
         operator: &Operator,
         mut verdicts: Vec<StopVerdict>,
-    ) -> StopPreview {
+    ) -> Vec<StopVerdict> {
         let has_turn = maintenance.is_granted()
             || maintenance.plan.is_some()
             || verdicts.iter().any(|verdict| !verdict.ready);
@@ -95,7 +93,7 @@ impl Maintenances {
                 block(verdict, ReasonCode::EarlierRequest, text::earlier_request());
             }
         }
-        self.preview_of(maintenance, verdicts)
+        verdicts
     }
 
     fn older(&self, maintenance: &Maintenance, operator: &Operator) -> Vec<Queued> {
@@ -161,7 +159,17 @@ impl Maintenances {
     pub(super) fn preview_of(
         &self,
         maintenance: &Maintenance,
+        verdicts: Vec<StopVerdict>,
+    ) -> StopPreview {
+        self.preview_with(maintenance, verdicts, Assurance::Polled)
+    }
+
+    /// `if_read_only`: what the answer is worth if no maintenance can follow it.
+    pub(super) fn preview_with(
+        &self,
+        maintenance: &Maintenance,
         mut verdicts: Vec<StopVerdict>,
+        if_read_only: Assurance,
     ) -> StopPreview {
         // Until the grant, these are only the warnings about the host.
         if let Some(verdict) = verdicts.first_mut() {
@@ -183,13 +191,18 @@ impl Maintenances {
         let request = &maintenance.request;
         let blocked = verdicts.iter().filter(|verdict| !verdict.ready).count();
         let stops_machine = request.target.stops_machines(request.expect);
+        let can_reserve = monitors
+            .iter()
+            .all(|monitor| is_writable(monitor, &monitors));
+        let assurance = if can_reserve {
+            Assurance::Reservable
+        } else {
+            if_read_only
+        };
         let sentence = if blocked == 0 && stops_machine && !maintenance.warnings.is_empty() {
             text::stop_is_partly_checked()
         } else {
-            let can_reserve = monitors
-                .iter()
-                .all(|monitor| is_writable(monitor, &monitors));
-            text::stop_sentence(&shown_target(maintenance), blocked, can_reserve)
+            text::stop_sentence(&shown_target(maintenance), blocked, assurance)
         };
         StopPreview {
             title: maintenance.title.clone(),
@@ -197,7 +210,7 @@ impl Maintenances {
             sentence,
             clusters: verdicts,
             age_ms: ages.max().unwrap_or(0),
-            command: text::maintenance_command(&request.target, request.expect),
+            command: text::maintenance_command(&request.target, request.expect, assurance),
         }
     }
 }
