@@ -274,7 +274,8 @@ where
         let Ok(_guard) = self.snapshot_lock.try_lock() else {
             return Err(Refusal::in_progress("Another snapshot is being taken."));
         };
-        let before = self.poll().await;
+        let end = Instant::now() + self.options.change_timeout;
+        let before = self.poll_until(end).await;
         if let Some(fault) = &before.fault {
             return Err(Refusal::stopped(fault));
         }
@@ -287,7 +288,15 @@ where
         if before.snapshot.map(|mark| mark.index) != before.applied_index {
             self.request(self.raft.trigger().snapshot()).await?;
         }
-        self.await_snapshot(before.applied_index.unwrap_or(0)).await
+        self.await_snapshot(before.applied_index.unwrap_or(0), end)
+            .await
+    }
+
+    /// A core that is busy, for example with a snapshot, has not stopped: it may answer until `end`.
+    async fn poll_until(&self, end: Instant) -> GroupView {
+        let left = end.saturating_duration_since(Instant::now());
+        self.poll_within(left.max(self.options.health_timeout))
+            .await
     }
 
     /// Sends a request to the core, which only confirms that it has received it.
@@ -304,10 +313,9 @@ where
         }
     }
 
-    async fn await_snapshot(&self, covered: u64) -> Result<Receipt, Refusal> {
-        let end = Instant::now() + self.options.change_timeout;
+    async fn await_snapshot(&self, covered: u64, end: Instant) -> Result<Receipt, Refusal> {
         loop {
-            let view = self.poll().await;
+            let view = self.poll_until(end).await;
             if let Some(mark) = view.snapshot.filter(|mark| mark.index >= covered) {
                 return Ok(Receipt {
                     action: Verb::Snapshot,

@@ -56,7 +56,7 @@ pub struct Options {
     pub transfer_lag: u64,
     /// How long a promotion or transfer waits until its target is in sync and answers.
     pub retry_timeout: Duration,
-    /// Time limit for a membership change; after it the outcome is reported as unknown.
+    /// Time limit for a membership change or a snapshot; after it the outcome is reported as unknown.
     pub change_timeout: Duration,
     /// Time limit for a response of the core; after it the core counts as stopped.
     pub health_timeout: Duration,

@@ -45,8 +45,13 @@ where
 
     /// This node's own view of the group. Checks health with a call to the core.
     pub(crate) async fn poll(&self) -> GroupView {
+        self.poll_within(self.options.health_timeout).await
+    }
+
+    /// Like [`Core::poll`], if the core may take `limit` to answer.
+    pub(crate) async fn poll_within(&self, limit: Duration) -> GroupView {
         // The metrics of a core that panicked stay at their last good values, so they prove nothing.
-        let health = self.health().await;
+        let health = self.health(limit).await;
         let metrics = self.metrics();
         let fault = health.as_ref().err().cloned().or_else(|| stopped(&metrics));
         let membership = self.membership(&metrics);
@@ -95,8 +100,7 @@ where
     }
 
     /// Whether the core answers: `Ok(initialised)`, or the reason why it does not.
-    async fn health(&self) -> Result<bool, String> {
-        let limit = self.options.health_timeout;
+    async fn health(&self, limit: Duration) -> Result<bool, String> {
         match tokio::time::timeout(limit, self.raft.is_initialized()).await {
             Ok(Ok(initialized)) => Ok(initialized),
             Ok(Err(fatal)) => Err(format!("the core ended: {fatal}")),

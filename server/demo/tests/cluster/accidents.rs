@@ -155,6 +155,26 @@ async fn accident_33_agent_reports_leader_stopped_by_wiped_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn snapshot_waits_for_a_busy_core() {
+    let cluster = Cluster::start(3, 0).await;
+    let node = &cluster.nodes[&cluster.follower().await];
+    let busy = Duration::from_millis(1_500);
+    let keep_busy = move || tokio::task::block_in_place(|| std::thread::sleep(busy));
+    node.raft
+        .external_request(move |_| keep_busy())
+        .await
+        .unwrap();
+    let request = ChangeRequest {
+        action: Verb::Snapshot,
+        member: None,
+        address: None,
+        expected_revision: None,
+    };
+    let receipt = node.agent.change(request).await.unwrap();
+    assert!(receipt.snapshot.is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn accident_34_rejects_no_ops_and_keeps_revision() {
     let mut cluster = Cluster::start(3, 1).await;
     let before = cluster.revision().await;
