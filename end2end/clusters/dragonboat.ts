@@ -3,6 +3,7 @@
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { reservePorts } from "./ports.ts";
 import { Program, until } from "./program.ts";
 import { tool } from "./tools.ts";
 
@@ -22,7 +23,8 @@ export class Dragonboat {
   static async start(folder: string, groups: number): Promise<Dragonboat> {
     const tokenFile = join(folder, "token");
     writeFileSync(tokenFile, TOKEN, { mode: 0o600 });
-    const arguments_ = ["cluster", "--groups", `${groups}`, "--rtt", "40", "--dir", join(folder, "hosts")];
+    const port = await reservePorts(8);
+    const arguments_ = ["cluster", "--port", `${port}`, "--groups", `${groups}`, "--rtt", "40", "--dir", join(folder, "hosts")];
     const program = new Program(tool("dragonboat-node"), arguments_, { log: join(folder, "dragonboat.log") });
     try {
       return new Dragonboat(program, await program.until("four hosts", announced, 120_000), tokenFile);

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -29,6 +28,7 @@ func runCluster(args []string) error {
 	groups := flags.Int("groups", 200, "how many groups there are")
 	rtt := flags.Int("rtt", 20, "RTTMillisecond; elections take 10 to 20 times that")
 	registry := flags.Bool("registry", false, "keep a registry in a stand-in for Consul")
+	port := flags.Int("port", 63501, "the first of eight consecutive ports on loopback")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func runCluster(args []string) error {
 		go func() { _ = http.Serve(listener, &standin.Store{}) }()
 		consul = "http://" + listener.Addr().String()
 	}
-	children, err := startAll(folder, *groups, *rtt, consul)
+	children, err := startAll(folder, *port, *groups, *rtt, consul)
 	defer end(children)
 	if err != nil {
 		return err
@@ -70,10 +70,10 @@ type child struct {
 	input   io.Closer
 }
 
-func startAll(folder string, groups, rtt int, consul string) ([]child, error) {
-	ports, err := freePorts(2 * (voters + spares))
-	if err != nil {
-		return nil, err
+func startAll(folder string, firstPort, groups, rtt int, consul string) ([]child, error) {
+	var ports []string
+	for n := range 2 * (voters + spares) {
+		ports = append(ports, fmt.Sprintf("127.0.0.1:%d", firstPort+n))
 	}
 	var hosts, initial []string
 	for n := range voters + spares {
@@ -137,27 +137,6 @@ func end(children []child) {
 		_ = child.command.Wait()
 		kill.Stop()
 	}
-}
-
-// freePorts returns unused ports above the range that the system assigns to outgoing connections.
-func freePorts(count int) ([]string, error) {
-	const lowest, highest = 63500, 65500
-	var addresses []string
-	port := lowest + os.Getpid()*16%(highest-lowest)
-	for range highest - lowest {
-		if port++; port >= highest {
-			port = lowest
-		}
-		listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			continue
-		}
-		defer func() { _ = listener.Close() }()
-		if addresses = append(addresses, listener.Addr().String()); len(addresses) == count {
-			return addresses, nil
-		}
-	}
-	return nil, errors.New("no free ports")
 }
 
 func runRegistry(args []string) error {

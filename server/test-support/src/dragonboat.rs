@@ -5,11 +5,12 @@ pub mod fake_hosts;
 
 use std::{
     collections::BTreeMap,
+    fs::{self, File},
     io::{BufRead, BufReader},
     process::{Child, ChildStdin, Stdio},
 };
 
-use quorate_test_base::{process, tools};
+use quorate_test_base::{ports, process, tools};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -35,19 +36,22 @@ impl Hosts {
     /// `host-1` to `host-3` run all groups, `host-4` none.
     pub fn start(groups: u32) -> Self {
         let dir = TempDir::new().unwrap();
+        let log = dir.path().join("hosts.log");
         let mut command = process::command(tools::path("dragonboat-node"));
         command
             .args(["cluster", "--rtt", "40", "--registry"])
+            .args(["--port", &ports::reserve_consecutive(8).to_string()])
             .args(["--groups", &groups.to_string(), "--dir"])
             .arg(dir.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(Stdio::null());
+            .stderr(File::create(&log).unwrap());
         let mut child = process::spawn(command);
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let hosts: BTreeMap<String, Host> =
             lines.take(4).map(|line| host(&line.unwrap())).collect();
-        assert_eq!(hosts.len(), 4, "the hosts did not start");
+        let errors = || fs::read_to_string(&log).unwrap();
+        assert_eq!(hosts.len(), 4, "the hosts did not start: {}", errors());
         Self {
             dir,
             groups,
