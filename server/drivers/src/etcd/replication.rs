@@ -17,7 +17,7 @@ use url::Url;
 use super::{
     Etcd,
     answers::Status,
-    api::{ALARM, AlarmRequest, RANGE, RangeRequest, call},
+    api::{ALARM, AlarmRequest, ApiError, RANGE, RangeRequest, call},
     late_status::{Polled, SLOW_CALL},
 };
 use crate::common::replication::{applied_after, wait_for_proof};
@@ -44,13 +44,13 @@ impl Etcd {
                 .is_some_and(|says| says.names_leader.is_some())
         })?;
         let url = self.cluster.state().url_of(&node.id)?;
-        let is_confirmed = self.reads_linearizably(&url, wait).await;
+        let is_confirmed = self.read_linearizably(&url, wait).await.is_ok();
         is_confirmed.then(|| Note::QuorumConfirmed {
             member: node.id.clone(),
         })
     }
 
-    async fn reads_linearizably(&self, url: &Url, wait: Duration) -> bool {
+    async fn read_linearizably(&self, url: &Url, wait: Duration) -> Result<(), ApiError> {
         let read = RangeRequest {
             key: vec![0],
             is_serializable: false,
@@ -58,7 +58,17 @@ impl Etcd {
         };
         let token = self.session.token();
         let read = call(url, RANGE, read.encode_to_vec(), token.as_ref(), wait);
-        self.api.read_separately(read).await.is_ok()
+        self.api.read_separately(read).await.map(drop)
+    }
+
+    /// A member that has restarted may not know the token, which polls do not always notice. A sign-in is
+    /// a write, so it follows only a refusal.
+    async fn proves_by_read(&self, url: &Url, wait: Duration) -> bool {
+        let read = self.read_linearizably(url, wait).await;
+        if read.as_ref().is_err_and(ApiError::needs_token) && self.session.is_due(true) {
+            self.renew_token(url).await;
+        }
+        read.is_ok()
     }
 
     /// The members of `wanted` to which the leader replicated after this call began.
@@ -81,8 +91,7 @@ impl Etcd {
             left.min(SLOW_CALL / 2).max(wait)
         };
         if writes == Writes::Forbidden {
-            let reads =
-                |_, url: Url| async move { self.reads_linearizably(&url, patience()).await };
+            let reads = |_, url: Url| async move { self.proves_by_read(&url, patience()).await };
             return wait_for_proof(&members, until, reads).await;
         }
         // etcd 3.4 reports its status without reading the token, so polls do not notice one that hangs.
