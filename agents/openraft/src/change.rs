@@ -48,7 +48,7 @@ where
                 "`expected_revision` is needed for this action.",
             ));
         };
-        gate::leading(&self.poll().await, Some(expected))?;
+        gate::leading(&self.poll_patiently().await, Some(expected))?;
         match request.action {
             Verb::AddLearner => self.add_learner(&request, expected).await,
             Verb::Transfer => self.transfer(required_member(&request)?, expected).await,
@@ -78,7 +78,7 @@ where
         loop {
             // Measured before the poll, so that its result is certainly newer.
             let limits = self.limits(requested);
-            let view = self.poll().await;
+            let view = self.poll_patiently().await;
             gate::leading(&view, Some(expected))?;
             match gate::allows(&view, verb, member, limits) {
                 Ok(()) => return Ok(view),
@@ -289,6 +289,11 @@ where
             self.request(self.raft.trigger().snapshot()).await?;
         }
         self.await_snapshot(before.applied_index.unwrap_or(0), end)
+            .await
+    }
+
+    async fn poll_patiently(&self) -> GroupView {
+        self.poll_until(Instant::now() + self.options.change_timeout)
             .await
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use openraft::{ServerState, async_runtime::watch::WatchReceiver};
-use quorate_agent_openraft::wire::{ChangeRequest, State, Verb};
+use quorate_agent_openraft::wire::{ChangeRequest, Role, State, Verb};
 use quorate_demo::node::{Node, NodeError};
 use quorate_test_base::wait;
 use quorate_test_support::openraft::{Cluster, code};
@@ -172,6 +172,28 @@ async fn snapshot_waits_for_a_busy_core() {
     };
     let receipt = node.agent.change(request).await.unwrap();
     assert!(receipt.snapshot.is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn change_waits_for_a_busy_core() {
+    let cluster = Cluster::start(1, 1).await;
+    let node = &cluster.nodes[&cluster.leader().await];
+    let membership = node.agent.view().await.membership;
+    let learner = membership.members.iter().find(|m| m.role == Role::Learner);
+    let request = ChangeRequest {
+        action: Verb::Remove,
+        member: Some(learner.unwrap().id.clone()),
+        address: None,
+        expected_revision: Some(membership.revision.clone()),
+    };
+    let busy = Duration::from_millis(1_500);
+    let keep_busy = move || tokio::task::block_in_place(|| std::thread::sleep(busy));
+    node.raft
+        .external_request(move |_| keep_busy())
+        .await
+        .unwrap();
+    let receipt = node.agent.change(request).await.unwrap();
+    assert_ne!(receipt.revision, membership.revision);
 }
 
 #[tokio::test(flavor = "multi_thread")]

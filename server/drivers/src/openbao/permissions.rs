@@ -73,7 +73,7 @@ impl Failure {
 }
 
 /// Whether the same request may succeed later, although nobody changes the server or the token.
-fn may_pass(why: &RequestError) -> bool {
+fn is_transient(why: &RequestError) -> bool {
     !matches!(
         why,
         RequestError::Denied { .. }
@@ -154,7 +154,7 @@ pub(super) async fn query_permissions(
         return Err(why.clone());
     }
     let unexpected = errors.clone().find(|why| is_unexpected(why));
-    let error = unexpected.or_else(|| errors.into_iter().find(|why| may_pass(why)));
+    let error = unexpected.or_else(|| errors.into_iter().find(|why| is_transient(why)));
     let error = error.cloned();
     let (promote, title) = promote?;
     let (demote, _) = demote?;
