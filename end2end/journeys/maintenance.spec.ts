@@ -1,5 +1,6 @@
-// Maintenance on the demo's real cluster: the dialog, a request that has to wait, and the end.
+// Maintenance on real clusters: the dialog, a request that has to wait, the end, and a dry run in read-only mode.
 
+import { checkAccessibility } from "../console/accessibility.ts";
 import { expect, test } from "../console/fixtures.ts";
 import { ClusterPage } from "../pages/cluster.ts";
 
@@ -71,4 +72,26 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
   await page.goto(`${demo.address}/changes`);
   const listed = page.getByRole("region", { name: "Maintenance" });
   await expect(listed.getByText("Ended", { exact: true })).toHaveCount(2);
+});
+
+test("a read-only cluster offers a dry run instead of a maintenance", { tag: "@full" }, async ({ etcd, ownConsole, signedIn }) => {
+  test.setTimeout(180_000);
+  const console = await ownConsole(`${etcd.table("keys")}\nread_only = true`);
+  const page = await signedIn(console);
+  const cluster = await new ClusterPage(page).open(console.address, "keys");
+  const leader = await etcd.leader();
+  const [target, other] = [...etcd.addresses.keys()].filter((name) => name !== leader) as [string, string];
+  const dialog = await cluster.openDialog("Maintenance");
+  await dialog.getByLabel("What to stop").selectOption({ label: `Member ${target}` });
+  await expect(dialog).toContainText(`By the last poll, ${target} may stop.`, LONG);
+  await expect(dialog.getByLabel(/^Reason/)).toBeHidden();
+  await checkAccessibility(page, "maintenance-read-only");
+
+  await dialog.getByRole("button", { name: "Dry run" }).click();
+  await expect(dialog).toContainText(`It is safe to stop ${target} now.`, LONG);
+
+  await etcd.kill(other);
+  await dialog.getByRole("button", { name: "Dry run" }).click();
+  await expect(dialog).toContainText(`Do not stop ${target}`, LONG);
+  await expect(dialog.getByRole("checkbox")).toBeHidden();
 });

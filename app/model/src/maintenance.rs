@@ -283,6 +283,8 @@ pub struct StopPreview {
     pub title: String,
     /// All clusters are ready.
     pub ready: bool,
+    /// A cluster is read-only, so no maintenance can reserve this answer.
+    pub is_read_only: bool,
     /// "Do not stop this host yet. One cluster still needs it."
     pub sentence: String,
     pub clusters: Vec<StopVerdict>,

@@ -8,7 +8,7 @@ use server_fn::codec::Json;
 use super::Caller;
 use super::RequestFailure;
 
-/// Whether `target` may be stopped now; changes nothing.
+/// Whether `target` may be stopped now; changes nothing. `is_dry_run`: with the proof that a grant needs.
 ///
 /// # Errors
 /// If the target is unknown, or the caller may not see it.
@@ -16,12 +16,14 @@ use super::RequestFailure;
 pub async fn preview(
     target: MaintenanceTarget,
     expect: Expect,
+    is_dry_run: bool,
 ) -> Result<StopPreview, RequestFailure> {
     let Caller { control, operator } = Caller::from_context()?;
-    Ok(control
-        .maintenance
-        .preview(&operator, &target, expect)
-        .await?)
+    let maintenance = &control.maintenance;
+    if is_dry_run {
+        return Ok(maintenance.dry_run(&operator, &target, expect).await?);
+    }
+    Ok(maintenance.preview(&operator, &target, expect).await?)
 }
 
 /// Returns the ID once the maintenance is granted, or waits for its turn.

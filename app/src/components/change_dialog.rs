@@ -26,6 +26,7 @@ mod plan;
 mod preview_panel;
 pub mod progress;
 mod request;
+mod stop_answer;
 mod submission;
 #[cfg(all(test, feature = "ssr"))]
 mod tests;

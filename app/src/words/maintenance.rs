@@ -22,6 +22,9 @@ pub const FORCE: &str = "Ignore the checks. A cluster may lose its quorum.";
 pub const START: &str = "Start";
 pub const START_WHEN_SAFE: &str = "Start when safe";
 pub const START_BY_FORCE: &str = "Force start";
+pub const TITLE_READ_ONLY: &str = "Check before a stop";
+pub const DRY_RUN: &str = "Dry run";
+pub const WHY_DRY_RUN: &str = "Testing the remaining voters. This can take half a minute.";
 pub const WHY_ROLE: &str = "You need the role maintainer, operator or admin.";
 pub const WHY_FINAL: &str = "Waiting cannot help. An administrator can force it.";
 

@@ -241,7 +241,7 @@ pub async fn of(
             "ticket": null, "key": format!("key-{unique}"),
         } })),
         ("POST", "/api/ui/maintenance-preview") => {
-            Some(json!({ "target": learner, "expect": "nothing" }))
+            Some(json!({ "target": learner, "expect": "nothing", "is_dry_run": false }))
         }
         ("POST", "/api/ui/maintenance-start") => {
             end_all_maintenance(console).await;

@@ -33,6 +33,19 @@ pub enum Assurance {
     Proved,
 }
 
+impl Assurance {
+    /// What follows an answer that permits the stop.
+    const fn advice(self) -> &'static str {
+        match self {
+            Self::Reservable => "Start the maintenance first, to reserve this answer.",
+            Self::Polled => {
+                "In read-only mode, Quorate cannot reserve this answer. Confirm it with a dry run just before the stop."
+            }
+            Self::Proved => "In read-only mode, Quorate cannot reserve this answer.",
+        }
+    }
+}
+
 #[must_use]
 pub fn maintenance_command(
     target: &MaintenanceTarget,
@@ -72,16 +85,11 @@ pub fn stop_sentence(target: &MaintenanceTarget, blocked: usize, assurance: Assu
         MaintenanceTarget::Host { .. } => ("this host".to_owned(), "it"),
         MaintenanceTarget::Pod { .. } => ("this pod".to_owned(), "it"),
     };
+    let advice = assurance.advice();
     match (blocked, assurance) {
-        (0, Assurance::Reservable) => format!(
-            "It is safe to stop {what}. Start the maintenance first, to reserve this answer."
-        ),
-        (0, Assurance::Polled) => format!(
-            "By the last poll, {what} may stop. In read-only mode, Quorate cannot reserve this answer. Confirm it with a dry run just before the stop."
-        ),
-        (0, Assurance::Proved) => format!(
-            "It is safe to stop {what} now. In read-only mode, Quorate cannot reserve this answer."
-        ),
+        (0, Assurance::Reservable) => format!("It is safe to stop {what}. {advice}"),
+        (0, Assurance::Polled) => format!("By the last poll, {what} may stop. {advice}"),
+        (0, Assurance::Proved) => format!("It is safe to stop {what} now. {advice}"),
         (1, _) => format!("Do not stop {what} yet. One cluster still needs {pronoun}."),
         (count, _) => format!("Do not stop {what} yet. {count} clusters still need {pronoun}."),
     }
@@ -416,9 +424,13 @@ pub(crate) fn host_names_unresolved() -> String {
 }
 
 #[must_use]
-pub fn stop_is_partly_checked() -> String {
-    "The known members on this host may stop, but it may have others. Read the warning first."
-        .to_owned()
+pub fn stop_is_partly_checked(assurance: Assurance) -> String {
+    let answer =
+        "The known members on this host may stop, but it may have others. Read the warning first.";
+    match assurance {
+        Assurance::Reservable => answer.to_owned(),
+        Assurance::Polled | Assurance::Proved => format!("{answer} {}", assurance.advice()),
+    }
 }
 
 /// For a plan, whose readers may not see the other cluster.

@@ -1,5 +1,6 @@
 //! The dialog that answers "may I stop this now?" for a member, a zone or a host, and starts the
-//! maintenance. The answer refreshes; the server decides again when it is started.
+//! maintenance. The answer refreshes; the server decides again when it is started. In read-only mode,
+//! the dialog offers a dry run instead.
 
 use leptos::{ev, html, prelude::*, task::spawn_local};
 use quorate_domain::maintenance::host_of;
@@ -11,9 +12,10 @@ use quorate_model::{
 use super::{
     draft::PreviewStatus,
     request::{MemberChoice, RequestForm, expect_field, footer, members, select, zones},
+    stop_answer::{StopAnswer, StopResult},
 };
 use crate::{
-    api::{self, RequestFailure},
+    api,
     components::{
         banner::Banner,
         notice::problem_notice,
@@ -21,20 +23,16 @@ use crate::{
         tags::{Tag, Tone},
         unbroken::unbroken,
     },
-    live::use_live,
     reactive::{memo, reactive_view},
     session::use_session,
     words::{actions, cluster::first_sentence, figures, maintenance as words},
 };
 
-const REFRESH_EVERY_MS: i64 = 2_000;
 /// How long "Start when safe" waits for its turn.
 const WAIT_MS: u64 = 3_600_000;
 
 /// The field "What to stop", and its value.
 type TargetField = (AnyView, Memo<Option<MaintenanceTarget>>);
-type StopQuery = (MaintenanceTarget, Expect);
-type StopResult = Result<StopPreview, RequestFailure>;
 
 /// All signals of one opened dialog.
 #[derive(Clone, Copy)]
@@ -42,8 +40,7 @@ struct MaintenanceDialog {
     request: RequestForm,
     target: Memo<Option<MaintenanceTarget>>,
     expect: Memo<Expect>,
-    /// `None` until the answer for `target` has arrived.
-    answer: Memo<Option<StopResult>>,
+    answer: StopAnswer,
     /// In milliseconds.
     duration: RwSignal<String>,
     force: RwSignal<bool>,
@@ -52,7 +49,7 @@ struct MaintenanceDialog {
 
 impl MaintenanceDialog {
     fn read<T>(self, select: impl FnOnce(&StopPreview) -> T) -> Option<T> {
-        self.answer.with(|answer| match answer {
+        self.answer.shown.with(|answer| match answer {
             Some(Ok(preview)) => Some(select(preview)),
             _ => None,
         })
@@ -62,17 +59,24 @@ impl MaintenanceDialog {
         self.read(|preview| !preview.ready).unwrap_or_default()
     }
 
+    fn is_read_only(self) -> bool {
+        self.answer.is_read_only.get()
+    }
+
     fn is_forced(self) -> bool {
         self.force.get() && self.is_blocked()
     }
 
     fn disabled_reason(self) -> Option<&'static str> {
+        if self.is_read_only() {
+            return self.answer.is_testing().then_some(words::WHY_DRY_RUN);
+        }
         let is_final = self.read(|preview| preview.clusters.iter().any(|cluster| cluster.is_final));
         let status = match is_final {
             _ if !self.can_start => return Some(words::WHY_ROLE),
             Some(true) if !self.is_forced() => return Some(words::WHY_FINAL),
             Some(_) => PreviewStatus::Ready(Level::Allow),
-            None if self.answer.with(Option::is_some) => PreviewStatus::Failed,
+            None if self.answer.shown.with(Option::is_some) => PreviewStatus::Failed,
             None => PreviewStatus::Loading,
         };
         self.request.disabled_reason(status)
@@ -80,6 +84,7 @@ impl MaintenanceDialog {
 
     fn label(self) -> &'static str {
         match (self.is_forced(), self.is_blocked()) {
+            _ if self.is_read_only() => words::DRY_RUN,
             (true, _) => words::START_BY_FORCE,
             (false, true) => words::START_WHEN_SAFE,
             (false, false) => words::START,
@@ -90,6 +95,9 @@ impl MaintenanceDialog {
         let (Some(target), None) = (self.target.get(), self.disabled_reason()) else {
             return;
         };
+        if self.is_read_only() {
+            return self.answer.start_dry_run();
+        }
         let force = self.is_forced();
         let wait_ms = (self.is_blocked() && !force).then_some(WAIT_MS);
         let (reason, ticket) = self.request.reason_and_ticket();
@@ -138,7 +146,7 @@ pub(super) fn opened(
         request: RequestForm::new(),
         target,
         expect,
-        answer: follow(memo(move || Some((target.get()?, expect.get())))),
+        answer: StopAnswer::follow(memo(move || Some((target.get()?, expect.get())))),
         duration: RwSignal::new(words::DURATIONS[0].to_string()),
         force: RwSignal::new(false),
         can_start: may(Permission::Maintain),
@@ -160,19 +168,27 @@ pub(super) fn opened(
     let why = memo(move || state.disabled_reason());
     // A refused request may have moved leadership.
     let rejection = state.request.submission.notice(words::NOT_STARTED, false);
-    let answer = reactive_view(move || state.answer.with(|answer| answer_view(answer.as_ref())));
+    let shown = state.answer.shown;
+    let answer = reactive_view(move || shown.with(|answer| answer_view(answer.as_ref())));
+    let title = move || {
+        if state.is_read_only() {
+            words::TITLE_READ_ONLY
+        } else {
+            words::TITLE
+        }
+    };
     view! {
         <header class="dialog-head">
-            <h2 id="dialog-title">{words::TITLE}</h2>
+            <h2 id="dialog-title">{title}</h2>
             <p class="dialog-basis">{move || based_on.get()}</p>
         </header>
         <div class="dialog-body">
             <div class="aim">{choice} {work}</div>
             {rejection}
             <div class="dialog-upper">{answer}</div>
-            {form}
+            <div hidden=move || state.is_read_only()>{form}</div>
             {force}
-            <p class="hint">{words::MEANS}</p>
+            <p class="hint" hidden=move || state.is_read_only()>{words::MEANS}</p>
             {command}
         </div>
         {footer(dialog, close, label, why)}
@@ -234,34 +250,12 @@ fn choice_of(targets: Vec<(MaintenanceTarget, String)>, first: usize) -> TargetF
     (field, target)
 }
 
-/// The newest answer for `target`.
-fn follow(target: Memo<Option<StopQuery>>) -> Memo<Option<StopResult>> {
-    let now = use_live().now;
-    let tick = memo(move || now.get().unix_ms() / REFRESH_EVERY_MS);
-    let received: RwSignal<Option<(StopQuery, StopResult)>> = RwSignal::new(None);
-    Effect::new(move |_| {
-        tick.track();
-        let Some(asked) = target.get() else { return };
-        spawn_local(async move {
-            let answer = api::maintenance::preview(asked.0.clone(), asked.1).await;
-            // Otherwise the dialog was closed, or another target was selected.
-            if target.try_get_untracked().flatten().as_ref() == Some(&asked) {
-                received.set(Some((asked, answer)));
-            }
-        });
-    });
-    memo(move || {
-        let (asked, answer) = received.get()?;
-        (target.get() == Some(asked)).then_some(answer)
-    })
-}
-
 fn force_field(state: MaintenanceDialog) -> AnyView {
     let force = state.force;
-    let is_blocked = memo(move || state.is_blocked());
+    let is_offered = memo(move || state.is_blocked() && !state.is_read_only());
     let toggle = move |event: ev::Event| force.set(event_target_checked(&event));
     view! {
-        <label class="stop-force" hidden=move || !is_blocked.get()>
+        <label class="stop-force" hidden=move || !is_offered.get()>
             <input type="checkbox" on:change=toggle/>
             <span>{words::FORCE}</span>
         </label>

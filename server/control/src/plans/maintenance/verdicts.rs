@@ -200,13 +200,14 @@ impl Maintenances {
             if_read_only
         };
         let sentence = if blocked == 0 && stops_machine && !maintenance.warnings.is_empty() {
-            text::stop_is_partly_checked()
+            text::stop_is_partly_checked(assurance)
         } else {
             text::stop_sentence(&shown_target(maintenance), blocked, assurance)
         };
         StopPreview {
             title: maintenance.title.clone(),
             ready: blocked == 0,
+            is_read_only: !can_reserve,
             sentence,
             clusters: verdicts,
             age_ms: ages.max().unwrap_or(0),
