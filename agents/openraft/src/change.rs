@@ -40,6 +40,8 @@ where
         if request.action == Verb::Snapshot {
             return self.take_snapshot().await;
         }
+        // One deadline for all checks, so that no change starts long after its caller has given up.
+        let end = Instant::now() + self.options.change_timeout;
         let Ok(_guard) = self.change_lock.try_lock() else {
             return Err(Refusal::in_progress("Another change runs on this group."));
         };
@@ -48,12 +50,15 @@ where
                 "`expected_revision` is needed for this action.",
             ));
         };
-        gate::leading(&self.poll_patiently().await, Some(expected))?;
+        gate::leading(&self.poll_until(end).await, Some(expected))?;
         match request.action {
-            Verb::AddLearner => self.add_learner(&request, expected).await,
-            Verb::Transfer => self.transfer(required_member(&request)?, expected).await,
+            Verb::AddLearner => self.add_learner(&request, expected, end).await,
+            Verb::Transfer => {
+                self.transfer(required_member(&request)?, expected, end)
+                    .await
+            }
             verb => {
-                self.change_role(verb, required_member(&request)?, expected)
+                self.change_role(verb, required_member(&request)?, expected, end)
                     .await
             }
         }
@@ -68,17 +73,18 @@ where
     }
 
     /// Polls until `verb` on `member` is allowed, as long as waiting can resolve the refusal.
-    pub(crate) async fn wait_until_allowed(
+    async fn wait_until_allowed(
         &self,
         verb: Verb,
         member: &str,
         expected: &str,
+        end: Instant,
     ) -> Result<GroupView, Refusal> {
         let requested = Instant::now();
         loop {
             // Measured before the poll, so that its result is certainly newer.
             let limits = self.limits(requested);
-            let view = self.poll_patiently().await;
+            let view = self.poll_until(end).await;
             gate::leading(&view, Some(expected))?;
             match gate::allows(&view, verb, member, limits) {
                 Ok(()) => return Ok(view),
@@ -87,7 +93,7 @@ where
                 {
                     // Only answers after the request count, and the next regular heartbeat may be
                     // far away. If the core has stopped, the next poll reports it.
-                    let _ = self.request(self.raft.trigger().heartbeat()).await;
+                    let _ = self.request(self.raft.trigger().heartbeat(), end).await;
                     sleep(POLL_INTERVAL).await;
                 }
                 Err(refusal) => return Err(refusal),
@@ -100,8 +106,9 @@ where
         verb: Verb,
         member: &str,
         expected: &str,
+        end: Instant,
     ) -> Result<Receipt, Refusal> {
-        let view = self.wait_until_allowed(verb, member, expected).await?;
+        let view = self.wait_until_allowed(verb, member, expected, end).await?;
         let id = self.id(member)?;
         let ids = BTreeSet::from([id]);
         let votes = view
@@ -122,6 +129,7 @@ where
         &self,
         request: &ChangeRequest,
         expected: &str,
+        end: Instant,
     ) -> Result<Receipt, Refusal> {
         let Some(address) = request.address.as_deref() else {
             return Err(Refusal::malformed(
@@ -131,7 +139,7 @@ where
         let new_member = self.identify(address).await?;
         let member = self.host.member_of(&new_member.id);
         self.check_new_member(&new_member, &member, request.member.as_deref())?;
-        self.wait_until_allowed(Verb::AddLearner, &member, expected)
+        self.wait_until_allowed(Verb::AddLearner, &member, expected, end)
             .await?;
         let nodes = BTreeMap::from([(new_member.id, new_member.node)]);
         self.write(
@@ -286,30 +294,29 @@ where
             ));
         }
         if before.snapshot.map(|mark| mark.index) != before.applied_index {
-            self.request(self.raft.trigger().snapshot()).await?;
+            self.request(self.raft.trigger().snapshot(), end).await?;
         }
         self.await_snapshot(before.applied_index.unwrap_or(0), end)
             .await
     }
 
-    async fn poll_patiently(&self) -> GroupView {
-        self.poll_until(Instant::now() + self.options.change_timeout)
-            .await
+    /// A core that is busy, for example with a snapshot, has not stopped: it may answer until `end`.
+    fn core_timeout(&self, end: Instant) -> Duration {
+        let left = end.saturating_duration_since(Instant::now());
+        left.max(self.options.health_timeout)
     }
 
-    /// A core that is busy, for example with a snapshot, has not stopped: it may answer until `end`.
     async fn poll_until(&self, end: Instant) -> GroupView {
-        let left = end.saturating_duration_since(Instant::now());
-        self.poll_within(left.max(self.options.health_timeout))
-            .await
+        self.poll_within(self.core_timeout(end)).await
     }
 
     /// Sends a request to the core, which only confirms that it has received it.
-    pub(crate) async fn request<E: Display>(
+    async fn request<E: Display>(
         &self,
         call: impl Future<Output = Result<(), E>>,
+        end: Instant,
     ) -> Result<(), Refusal> {
-        match timeout(self.options.health_timeout, call).await {
+        match timeout(self.core_timeout(end), call).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(fatal)) => Err(Refusal::stopped(&fatal.to_string())),
             Err(_) => Err(Refusal::unknown(
@@ -347,12 +354,17 @@ where
     /// openraft's own call always returns success at once, even if it does nothing or stops all writes
     /// for seconds. So the agent makes the call only when the target can take over, and then polls for
     /// the result.
-    pub(crate) async fn transfer(&self, target: &str, expected: &str) -> Result<Receipt, Refusal> {
+    async fn transfer(
+        &self,
+        target: &str,
+        expected: &str,
+        end: Instant,
+    ) -> Result<Receipt, Refusal> {
         let before = self
-            .wait_until_allowed(Verb::Transfer, target, expected)
+            .wait_until_allowed(Verb::Transfer, target, expected, end)
             .await?;
         let id = self.id(target)?;
-        self.request(self.raft.trigger().transfer_leader(id))
+        self.request(self.raft.trigger().transfer_leader(id), end)
             .await?;
         self.await_new_leader(&before, target).await
     }

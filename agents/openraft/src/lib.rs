@@ -57,6 +57,7 @@ pub struct Options {
     /// How long a promotion or transfer waits until its target is in sync and answers.
     pub retry_timeout: Duration,
     /// Time limit for a membership change or a snapshot; after it the outcome is reported as unknown.
+    /// The checks before a change wait as long for a busy core.
     pub change_timeout: Duration,
     /// Time limit for a response of the core; after it the core counts as stopped.
     pub health_timeout: Duration,

@@ -154,16 +154,21 @@ async fn accident_33_agent_reports_leader_stopped_by_wiped_voter() {
     assert_eq!((refusal.status, refusal.code), (500, "core-stopped"));
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn snapshot_waits_for_a_busy_core() {
-    let cluster = Cluster::start(3, 0).await;
-    let node = &cluster.nodes[&cluster.follower().await];
+/// For three times `health_timeout`.
+async fn keep_core_busy(node: &Node) {
     let busy = Duration::from_millis(1_500);
     let keep_busy = move || tokio::task::block_in_place(|| std::thread::sleep(busy));
     node.raft
         .external_request(move |_| keep_busy())
         .await
         .unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn snapshot_waits_for_a_busy_core() {
+    let cluster = Cluster::start(3, 0).await;
+    let node = &cluster.nodes[&cluster.follower().await];
+    keep_core_busy(node).await;
     let request = ChangeRequest {
         action: Verb::Snapshot,
         member: None,
@@ -186,12 +191,7 @@ async fn change_waits_for_a_busy_core() {
         address: None,
         expected_revision: Some(membership.revision.clone()),
     };
-    let busy = Duration::from_millis(1_500);
-    let keep_busy = move || tokio::task::block_in_place(|| std::thread::sleep(busy));
-    node.raft
-        .external_request(move |_| keep_busy())
-        .await
-        .unwrap();
+    keep_core_busy(node).await;
     let receipt = node.agent.change(request).await.unwrap();
     assert_ne!(receipt.revision, membership.revision);
 }
