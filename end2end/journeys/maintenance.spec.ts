@@ -75,7 +75,7 @@ test("one voter at a time is in maintenance, until it replicates again", { tag: 
 });
 
 test("a read-only cluster offers a dry run instead of a maintenance", { tag: "@full" }, async ({ etcd, ownConsole, signedIn }) => {
-  test.setTimeout(180_000);
+  test.setTimeout(240_000);
   const console = await ownConsole(`${etcd.table("keys")}\nread_only = true`);
   const page = await signedIn(console);
   const cluster = await new ClusterPage(page).open(console.address, "keys");
@@ -87,11 +87,25 @@ test("a read-only cluster offers a dry run instead of a maintenance", { tag: "@f
   await expect(dialog.getByLabel(/^Reason/)).toBeHidden();
   await checkAccessibility(page, "maintenance-read-only");
 
-  await dialog.getByRole("button", { name: "Dry run" }).click();
+  const dryRun = dialog.getByRole("button", { name: "Dry run" });
+  await dryRun.click();
   await expect(dialog).toContainText(`It is safe to stop ${target} now.`, LONG);
 
   await etcd.kill(other);
-  await dialog.getByRole("button", { name: "Dry run" }).click();
+  await dryRun.click();
   await expect(dialog).toContainText(`Do not stop ${target}`, LONG);
   await expect(dialog.getByRole("checkbox")).toBeHidden();
+  await expect(dryRun).toBeEnabled(LONG);
+
+  // The refusal of the dry run stays, although the polls in a second dialog permit the stop again.
+  await etcd.service("start", other);
+  const second = await new ClusterPage(await page.context().newPage()).open(console.address, "keys");
+  const polled = await second.openDialog("Maintenance");
+  await polled.getByLabel("What to stop").selectOption({ label: `Member ${target}` });
+  await expect(polled).toContainText(`By the last poll, ${target} may stop.`, LONG);
+  await page.waitForResponse("**/maintenance-preview");
+  await page.waitForResponse("**/maintenance-preview");
+  await expect(dialog).toContainText(`Do not stop ${target}`);
+  await dryRun.click();
+  await expect(dialog).toContainText(`It is safe to stop ${target} now.`, LONG);
 });

@@ -8,7 +8,8 @@ use server_fn::codec::Json;
 use super::Caller;
 use super::RequestFailure;
 
-/// Whether `target` may be stopped now; changes nothing. `is_dry_run`: with the proof that a grant needs.
+/// Whether `target` may be stopped now; reserves nothing. `is_dry_run`: with the proof that a grant needs,
+/// which may add an entry to the Raft log.
 ///
 /// # Errors
 /// If the target is unknown, or the caller may not see it.

@@ -11,7 +11,7 @@ use crate::{
 
 const REFRESH_EVERY_MS: i64 = 2_000;
 /// How long a dry run that permits the stop is shown.
-const PROOF_LASTS_MS: i64 = 15_000;
+const PROOF_LASTS_MS: u64 = 15_000;
 
 type StopQuery = (MaintenanceTarget, Expect);
 pub(super) type StopResult = Result<StopPreview, RequestFailure>;
@@ -20,6 +20,12 @@ pub(super) type StopResult = Result<StopPreview, RequestFailure>;
 enum DryRun {
     Running,
     Ended(Timestamp, Box<StopResult>),
+}
+
+impl DryRun {
+    fn is_proof(&self) -> bool {
+        matches!(self, Self::Ended(_, result) if permits(result))
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -52,6 +58,10 @@ impl StopAnswer {
                 if let Ok(preview) = &answer {
                     is_read_only.set(preview.is_read_only);
                 }
+                if !permits(&answer) {
+                    // The proof is void, also if later polls permit the stop again.
+                    dry_run.update(|run| drop(run.take_if(|(_, run)| run.is_proof())));
+                }
                 received.set(Some((asked, answer)));
             });
         });
@@ -60,7 +70,7 @@ impl StopAnswer {
             let (_, polled) = received.get().filter(|(asked, _)| *asked == query)?;
             Some(match dry_run.get() {
                 Some((asked, DryRun::Ended(at, tested))) if asked == query => {
-                    choose(polled, *tested, now.get().unix_ms() - at.unix_ms())
+                    choose(polled, *tested, now.get().since(at))
                 }
                 _ => polled,
             })
@@ -100,13 +110,19 @@ fn is_current(query: Memo<Option<StopQuery>>, asked: &StopQuery) -> bool {
     query.try_get_untracked().flatten().as_ref() == Some(asked)
 }
 
+fn permits(result: &StopResult) -> bool {
+    result.as_ref().is_ok_and(|preview| preview.ready)
+}
+
 /// A refusal by either counts. That of the dry run stays until the next one, because polls may not see its
 /// cause.
-fn choose(polled: StopResult, tested: StopResult, age_ms: i64) -> StopResult {
-    let permits = |result: &StopResult| result.as_ref().is_ok_and(|preview| preview.ready);
+fn choose(polled: StopResult, tested: StopResult, age_ms: u64) -> StopResult {
     let has_expired = permits(&tested) && age_ms > PROOF_LASTS_MS;
     if permits(&polled) && !has_expired {
-        tested
+        tested.map(|preview| StopPreview {
+            age_ms: preview.age_ms + age_ms,
+            ..preview
+        })
     } else {
         polled
     }
@@ -142,5 +158,15 @@ mod tests {
             let shown = choose(Ok(polled), Ok(tested), age_ms);
             assert!(shown.is_ok_and(|shown| shown.title == expected));
         }
+    }
+
+    #[test]
+    fn dry_run_shows_its_age() {
+        let tested = StopPreview {
+            age_ms: 100,
+            ..answer("dry run", true)
+        };
+        let shown = choose(Ok(answer("poll", true)), Ok(tested), 9_000);
+        assert!(shown.is_ok_and(|shown| shown.age_ms == 9_100));
     }
 }
