@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_control::{ControlError, Decision, Operator};
 use quorate_model::{
     AccessRole, ClusterSelector, Expect, Goal, Grant, Kind, MaintenanceEnd, MaintenanceRequest,
-    MaintenanceState, MaintenanceTarget, Plan, PlanState, RebootProof, Task,
+    MaintenanceState, MaintenanceTarget, Plan, PlanState, RebootProof, StopPreview, Task,
 };
 use quorate_simulated::SimulatedCluster;
 use quorate_test_base::wait;
@@ -173,6 +173,38 @@ async fn hidden_host_looks_like_an_unknown_one() {
                 .all(|host| host.may_stop && host.reason.is_none()),
         "{hosts:?}"
     );
+}
+
+#[tokio::test]
+async fn host_is_not_called_safe_while_a_cluster_is_unread() {
+    for read_only in [false, true] {
+        let green = SimulatedCluster::healthy(1, 0);
+        green.kill("n1");
+        let fixture = Fixture::with(SimulatedCluster::healthy(3, 0), |all| {
+            let mut other = settings(&all.data_dir, &green).clusters;
+            other[0].registration.name = "green".into();
+            all.clusters.append(&mut other);
+            all.read_only = read_only;
+        })
+        .await;
+        let service = &fixture.control.maintenance;
+        let host = MaintenanceTarget::Host {
+            host: "10.0.0.2".to_owned(),
+        };
+        let preview = wait::for_value(
+            "a permitted stop",
+            WAIT_LIMIT,
+            async || {
+                let preview = service.preview(&fixture.ada, &host, Expect::Nothing);
+                preview.await.unwrap()
+            },
+            |preview: &StopPreview| preview.ready,
+        )
+        .await;
+        let sentence = preview.sentence;
+        assert!(sentence.contains("it may have others"), "{sentence}");
+        assert_eq!(sentence.contains("dry run"), read_only, "{sentence}");
+    }
 }
 
 #[tokio::test]
