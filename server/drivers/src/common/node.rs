@@ -144,12 +144,25 @@ pub(crate) fn cluster_id<S>(responses: &[NodeResponse<S>], known: Option<&str>) 
     if let Some(known) = known {
         return Some(known.to_owned());
     }
+    let counts = count_cluster_ids(responses);
+    let most = counts.into_iter().max_by_key(|(_, count)| *count);
+    most.map(|(id, _)| id.to_owned())
+}
+
+/// Whether `pending` more responses could outvote the cluster ID that most nodes report so far.
+pub(crate) fn may_be_outvoted<S>(responses: &[NodeResponse<S>], pending: usize) -> bool {
+    let mut counts: Vec<usize> = count_cluster_ids(responses).into_values().collect();
+    counts.sort_unstable();
+    let (most, next) = (counts.pop(), counts.pop().unwrap_or(0));
+    most.is_some_and(|most| most < next + pending)
+}
+
+fn count_cluster_ids<S>(responses: &[NodeResponse<S>]) -> BTreeMap<&str, usize> {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
     for reported in responses.iter().filter_map(|node| node.cluster_id.as_ref()) {
         *counts.entry(reported).or_default() += 1;
     }
-    let most = counts.into_iter().max_by_key(|(_, count)| *count);
-    most.map(|(id, _)| id.to_owned())
+    counts
 }
 
 /// The responses of the polled cluster, without those of other clusters.

@@ -13,7 +13,9 @@ use url::Url;
 
 use super::{
     backend::{Backend, Node, State},
-    node::{NodeResponse, NodeStatus, cluster_id, differing_members, find_leader, own},
+    node::{
+        NodeResponse, NodeStatus, cluster_id, differing_members, find_leader, may_be_outvoted, own,
+    },
     observation,
     pulse::has_time,
     replacement::Replacement,
@@ -107,10 +109,10 @@ pub(crate) async fn leader_of<B: Backend>(backend: &B, step: &Step) -> Option<(M
 pub(super) type Responses<B> = (Vec<Node<B>>, Option<<B as Backend>::LeaderDetails>);
 
 async fn collect_responses<B: Backend>(backend: &B, until: Instant) -> Responses<B> {
-    let (targets, last_answered) = {
+    let (targets, last_answered, is_known) = {
         let state = backend.cluster().state();
         let targets = state.address_book.targets(state.membership.as_ref());
-        (targets, state.answered.clone())
+        (targets, state.answered.clone(), state.cluster_id.is_some())
     };
     let polled: BTreeSet<Url> = targets.iter().map(|(url, _)| url.clone()).collect();
     let mut pending: FuturesUnordered<_> = targets
@@ -120,10 +122,15 @@ async fn collect_responses<B: Backend>(backend: &B, until: Instant) -> Responses
     let mut responses = Vec::new();
     let soon = tokio::time::sleep(FIRST_ROUND);
     tokio::pin!(soon);
-    while !pending.is_empty() && !have_all_answered(&responses, &last_answered) {
+    while !pending.is_empty() {
+        // The second round settles the cluster's ID, and the fastest seed may belong to another cluster.
+        let is_decided = is_known || !may_be_outvoted(&responses, pending.len());
+        if is_decided && have_all_answered(&responses, &last_answered) {
+            break;
+        }
         tokio::select! {
             Some(node) = pending.next() => responses.push(node),
-            () = &mut soon, if !responses.is_empty() => break,
+            () = &mut soon, if is_decided && !responses.is_empty() => break,
         }
     }
     let second = second_round(backend, responses, &polled, until);

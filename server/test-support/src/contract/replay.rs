@@ -45,6 +45,7 @@ pub struct Replay {
 /// Faults in addition to the recorded responses.
 #[derive(Default)]
 struct Faults {
+    delay: Duration,
     /// Nodes that accept requests and never respond.
     mute: BTreeSet<String>,
     /// Request lines to which no node responds.
@@ -123,6 +124,11 @@ impl Replay {
     /// From now on `id` accepts requests and never responds.
     pub fn mute(&self, id: &str) {
         self.faults.lock().unwrap().mute.insert(id.to_owned());
+    }
+
+    /// From now on every node responds this much later.
+    pub fn delay(&self, delay: Duration) {
+        self.faults.lock().unwrap().delay = delay;
     }
 
     /// No node responds to `line`, until [`Replay::resume`].
@@ -209,6 +215,10 @@ async fn answer(State(state): State<NodeState>, request: Request) -> Response {
     let is_mute = state.faults.lock().unwrap().mute.contains(&state.id);
     if is_mute || state.faults.lock().unwrap().stalled.contains(&line) {
         std::future::pending::<()>().await;
+    }
+    let delay = state.faults.lock().unwrap().delay;
+    if !delay.is_zero() {
+        tokio::time::sleep(delay).await;
     }
     let at = (state.id.clone(), line.clone());
     let name = state.nodes.lock().unwrap()[&state.id].get(&line).copied();

@@ -1,5 +1,7 @@
 //! The contract on recorded responses, and the outcome of each recorded response to a change.
 
+use std::time::Duration;
+
 use quorate_domain::lag;
 use quorate_driver_api::{Applied, Depth, PollContext};
 use quorate_drivers::connect;
@@ -342,8 +344,13 @@ async fn reports_two_clusters_behind_one_address() {
     let old = four_members(OLD).await;
     let new = four_members(NEW).await;
     let seeds = vec![old.address("n1"), old.address("n2"), new.address("n1")];
-    let driver = connect(open(seeds)).unwrap();
-    let observation = poll(&driver).await;
+    // Most seeds decide which cluster is meant, also if another one responds first.
+    old.delay(Duration::from_millis(400));
+    let mut connection = open(seeds);
+    connection.status_timeout = Duration::from_secs(8);
+    let driver = connect(connection).unwrap();
+    let deadline = Duration::from_secs(30);
+    let observation = driver.observe(deadline).await;
     let reported = |observation: &Observation| {
         observation
             .notes
@@ -362,7 +369,7 @@ async fn reports_two_clusters_behind_one_address() {
     // From now on the other cluster responds at an address of this one.
     old.change("n3", STATUS, at(NEW, "status-n3"));
     old.change("n3", LIST, at(NEW, "list-n3"));
-    let observation = poll(&driver).await;
+    let observation = driver.observe(deadline).await;
     let Answer::InvalidResponse(why) = &report(&observation, id(OLD, "n3")).answer else {
         panic!("{observation:#?}")
     };
