@@ -151,14 +151,18 @@ fn run_default(workspace: &Workspace, selection: Selection, summary: &mut Summar
         Suite::Xtask,
         ALL_RUST_TESTS,
         Suite::RustOnPostgresql,
+        Suite::Go,
     ] {
         run_suite(workspace, selection, suite, summary);
     }
     if selection.filter.is_none() {
         summary.check("types of the journeys", journeys::check_types(workspace));
     }
-    summary.stage("Go tests and journeys", |summary| {
-        run_go_and_journeys(workspace, selection, summary)
+    // Alone: on two slow cores, clusters beside other tests lose their leaders.
+    summary.stage("journeys", |summary| {
+        let program = workspace.target().join("debug/quorate");
+        journeys::list(workspace, selection, Database::Sqlite, summary)?;
+        journeys::run(workspace, selection, Database::Sqlite, &program, summary)
     });
 }
 
@@ -334,25 +338,6 @@ pub fn build(workspace: &Workspace, tier: Tier) -> anyhow::Result<()> {
         rust::build(workspace, tier)?;
         tools.join().map_err(|_| anyhow!("the build panicked"))?
     })
-}
-
-/// Both at once, because both mostly wait for clusters.
-fn run_go_and_journeys(
-    workspace: &Workspace,
-    selection: Selection,
-    summary: &mut Summary,
-) -> anyhow::Result<()> {
-    let program = workspace.target().join("debug/quorate");
-    journeys::list(workspace, selection, Database::Sqlite, summary)?;
-    let mut of_go = Summary::default();
-    let ended = thread::scope(|threads| {
-        let go = threads.spawn(|| go::run(workspace, selection, &mut of_go));
-        let ended = journeys::run(workspace, selection, Database::Sqlite, &program, summary);
-        let go = go.join().map_err(|_| anyhow!("the tests panicked"))?;
-        go.and(ended)
-    });
-    summary.add_all(of_go);
-    ended
 }
 
 fn check_packages(workspace: &Workspace, summary: &mut Summary) -> anyhow::Result<()> {

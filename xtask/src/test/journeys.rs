@@ -41,8 +41,7 @@ fn select(command: &mut Command, selection: Selection, database: Database) {
     database.select(command);
     command.arg("--pass-with-no-tests");
     if selection.tier == Tier::Default || database == Database::Postgres {
-        // The main journeys measure no speed, and mostly wait.
-        command.args(["--grep-invert", FULL, "--workers=3"]);
+        command.args(["--grep-invert", FULL]);
     }
     if let Some(filter) = selection.filter {
         command.args(["--grep", filter]);
