@@ -74,19 +74,21 @@ async fn reports_new_leader_after_leader_dies() {
 #[tokio::test]
 async fn poll_resolves_outcome_after_leader_freezes() {
     let fixture = Fixture::start_with(Shape::default(), |connection| {
-        connection.change_timeout = Duration::from_millis(400);
+        connection.status_timeout = Duration::from_secs(4);
+        connection.change_timeout = Duration::from_millis(3_200);
     })
     .await;
     let new_member = fixture.cluster.address("n5");
     let view = fixture.view().await;
     let step = quorate_domain::change::prepare(&view, &add(new_member)).step;
     // It confirms its leadership and then freezes during the change.
-    fixture.cluster.simulation.state().node_mut("n1").slow = Duration::from_millis(250);
+    fixture.cluster.simulation.state().node_mut("n1").slow = Duration::from_secs(2);
     let place = quorate_driver_api::SnapshotTarget::new("/nonexistent/x".into());
     let (outcome, ()) = tokio::join!(fixture.driver.apply(&step, &place), async {
-        tokio::time::sleep(Duration::from_millis(400)).await;
+        tokio::time::sleep(Duration::from_millis(3_200)).await;
         fixture.cluster.freeze("n1");
     });
+    fixture.cluster.simulation.state().node_mut("n1").slow = Duration::ZERO;
     assert!(matches!(outcome, Applied::Unknown { .. }), "{outcome:?}");
     let observation = fixture
         .observe_until("another leads", |observation| {
