@@ -81,11 +81,16 @@ test("a read-only cluster offers a dry run instead of a maintenance", { tag: "@f
   const cluster = await new ClusterPage(page).open(console.address, "keys");
   const leader = await etcd.leader();
   const [target, other] = [...etcd.addresses.keys()].filter((name) => name !== leader) as [string, string];
-  const dialog = await cluster.openDialog("Maintenance");
-  await dialog.getByLabel("What to stop").selectOption({ label: `Member ${target}` });
+  const dialog = await cluster.openDialog("Maintenance", target);
   await expect(dialog).toContainText(`By the last poll, ${target} may stop.`, LONG);
   await expect(dialog.getByLabel(/^Reason/)).toBeHidden();
   await checkAccessibility(page, "maintenance-read-only");
+
+  // The answer follows the cluster, also if nothing in the dialog was touched.
+  await etcd.kill(other);
+  await expect(dialog).toContainText(`Do not stop ${target}`, LONG);
+  await etcd.service("start", other);
+  await expect(dialog).toContainText(`By the last poll, ${target} may stop.`, LONG);
 
   const dryRun = dialog.getByRole("button", { name: "Dry run" });
   await dryRun.click();
@@ -100,8 +105,7 @@ test("a read-only cluster offers a dry run instead of a maintenance", { tag: "@f
   // The refusal of the dry run stays, although the polls in a second dialog permit the stop again.
   await etcd.service("start", other);
   const second = await new ClusterPage(await page.context().newPage()).open(console.address, "keys");
-  const polled = await second.openDialog("Maintenance");
-  await polled.getByLabel("What to stop").selectOption({ label: `Member ${target}` });
+  const polled = await second.openDialog("Maintenance", target);
   await expect(polled).toContainText(`By the last poll, ${target} may stop.`, LONG);
   await page.waitForResponse("**/maintenance-preview");
   await page.waitForResponse("**/maintenance-preview");

@@ -48,7 +48,7 @@ pub fn ChangeDialog() -> impl IntoView {
     // The dialog is outside the pages, so following a link in it, or going back, must close it.
     let path = use_location().pathname;
     Effect::new(move |shown: Option<()>| {
-        path.track();
+        path.with(|_| ());
         if shown.is_some() {
             close();
         }

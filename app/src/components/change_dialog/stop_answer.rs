@@ -48,7 +48,7 @@ impl StopAnswer {
         let dry_run: RwSignal<Option<(StopQuery, DryRun)>> = RwSignal::new(None);
         let is_read_only = RwSignal::new(false);
         Effect::new(move |_| {
-            tick.track();
+            tick.with(|_| ());
             let Some(asked) = query.get() else { return };
             spawn_local(async move {
                 let answer = api::maintenance::preview(asked.0.clone(), asked.1, false).await;

@@ -14,7 +14,7 @@ pub(super) fn attach(panel: NodeRef<html::Dialog>) {
         }
     };
     Effect::new(move |_| {
-        panel.track();
+        panel.with(|_| ());
         // By then, the element is part of the document.
         request_animation_frame(show);
     });
