@@ -9,7 +9,7 @@ use super::probe::NodeResponse;
 use crate::{
     common::{
         address_book::AddressBook,
-        node::own,
+        node::{cluster_id, own},
         notes::DifferingViews,
         recipients::{KnownCluster, Recipients},
         replacement::{Replacement, Successor},
@@ -93,8 +93,7 @@ impl ClusterMemory {
             .url_of(self.membership.as_ref()?.member(member)?)
     }
 
-    /// Whether the response is from this cluster. The first response in the order of the seeds
-    /// decides which cluster this is.
+    /// Whether the response is from this cluster.
     pub fn is_own(&self, response: &NodeResponse) -> bool {
         match (&self.cluster_id, &response.cluster_id) {
             (Some(ours), Some(theirs)) => ours == theirs,
@@ -103,13 +102,8 @@ impl ClusterMemory {
     }
 
     pub fn learn(&mut self, answers: &[NodeResponse]) {
-        if self.cluster_id.is_none() {
-            let mut reported = self.address_book.configured().filter_map(|seed| {
-                let response = answers.iter().find(|response| response.url == *seed)?;
-                response.cluster_id.clone()
-            });
-            self.cluster_id = reported.next();
-        }
+        let seeds = self.address_book.seeds();
+        self.cluster_id = cluster_id(answers, self.cluster_id.as_deref(), seeds);
         let ours = own(answers, self.cluster_id.as_deref());
         if let Some(source) = membership_source(&ours)
             && let Some(membership) = membership_of(source)

@@ -12,6 +12,7 @@ use url::Url;
 use super::{
     adaptive_timeout::AdaptiveTimeout,
     address_book::{AddressBook, Preference},
+    node::{NodeResponse, cluster_id},
     recipients::{KnownCluster, Recipients},
     replacement::{Replacement, Successor},
 };
@@ -97,6 +98,12 @@ impl<M> PolledState<M> {
         self.leader = None;
         self.address_book.forget_members(successor.addresses);
         self.recipients.forget_members();
+    }
+
+    /// See [`cluster_id`].
+    pub(crate) fn cluster_id_among<S>(&self, responses: &[NodeResponse<S>]) -> Option<String> {
+        let (known, seeds) = (self.cluster_id.as_deref(), self.address_book.seeds());
+        cluster_id(responses, known, seeds)
     }
 
     pub(crate) fn known_cluster(&self) -> KnownCluster {

@@ -1,6 +1,6 @@
 //! The response of one node, and what the responses of all nodes say together. No I/O.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{cmp::Reverse, collections::BTreeSet};
 
 use quorate_model::{
     Answer, MemberId, Membership, ResponseDetails, ResponseStatus, Revision, Timestamp,
@@ -139,30 +139,41 @@ impl<S> NodeResponse<S> {
     }
 }
 
-/// The ID of the polled cluster: the known one, else the one that most nodes report.
-pub(crate) fn cluster_id<S>(responses: &[NodeResponse<S>], known: Option<&str>) -> Option<String> {
-    if let Some(known) = known {
-        return Some(known.to_owned());
-    }
-    let counts = count_cluster_ids(responses);
-    let most = counts.into_iter().max_by_key(|(_, count)| *count);
-    most.map(|(id, _)| id.to_owned())
+/// The ID of the polled cluster: the known one, else the one that most nodes report. Of several with as many
+/// reports, that of the earliest seed.
+pub(crate) fn cluster_id<S>(
+    responses: &[NodeResponse<S>],
+    known: Option<&str>,
+    seeds: &[Url],
+) -> Option<String> {
+    let id = known.or_else(|| elect(reported_ids(responses).collect(), seeds));
+    id.map(str::to_owned)
 }
 
-/// Whether `pending` more responses could outvote the cluster ID that most nodes report so far.
-pub(crate) fn may_be_outvoted<S>(responses: &[NodeResponse<S>], pending: usize) -> bool {
-    let mut counts: Vec<usize> = count_cluster_ids(responses).into_values().collect();
-    counts.sort_unstable();
-    let (most, next) = (counts.pop(), counts.pop().unwrap_or(0));
-    most.is_some_and(|most| most < next + pending)
+/// Whether the seeds that have not responded yet could change the result of [`cluster_id`].
+pub(crate) fn may_be_outvoted<S>(responses: &[NodeResponse<S>], seeds: &[Url]) -> bool {
+    const UNSEEN: &str = "";
+    let Some(so_far) = elect(reported_ids(responses).collect(), seeds) else {
+        return false;
+    };
+    let is_pending = |seed: &&Url| responses.iter().all(|node| node.url != **seed);
+    let mut rivals = reported_ids(responses).map(|(_, id)| id).chain([UNSEEN]);
+    rivals.any(|rival| {
+        let pending = seeds.iter().filter(is_pending).map(|seed| (seed, rival));
+        elect(reported_ids(responses).chain(pending).collect(), seeds) != Some(so_far)
+    })
 }
 
-fn count_cluster_ids<S>(responses: &[NodeResponse<S>]) -> BTreeMap<&str, usize> {
-    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    for reported in responses.iter().filter_map(|node| node.cluster_id.as_ref()) {
-        *counts.entry(reported).or_default() += 1;
-    }
-    counts
+fn reported_ids<S>(responses: &[NodeResponse<S>]) -> impl Iterator<Item = (&Url, &str)> {
+    let ids = responses.iter();
+    ids.filter_map(|node| Some((&node.url, node.cluster_id.as_deref()?)))
+}
+
+fn elect<'a>(mut votes: Vec<(&Url, &'a str)>, seeds: &[Url]) -> Option<&'a str> {
+    let place = |url: &Url| seeds.iter().position(|seed| seed == url);
+    votes.sort_by_cached_key(|&(url, _)| (place(url).unwrap_or(seeds.len()), url));
+    let ids = || votes.iter().map(|(_, id)| *id);
+    ids().min_by_key(|id| Reverse(ids().filter(|other| other == id).count()))
 }
 
 /// The responses of the polled cluster, without those of other clusters.
@@ -223,4 +234,70 @@ pub(crate) fn differing_members<S: NodeStatus>(
         })
         .map(|(_, id)| id.clone())
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+
+    use super::*;
+
+    fn seeds(count: usize) -> Vec<Url> {
+        // Against the alphabet, so that only their order can decide.
+        let seed = |place| Url::parse(&format!("https://n{}", count - place)).unwrap();
+        (0..count).map(seed).collect()
+    }
+
+    /// One character for each seed: the ID that it reports, or `-` for none.
+    fn responses(ids: &str) -> Vec<NodeResponse<()>> {
+        let response = |(url, id): (Url, char)| NodeResponse {
+            cluster_id: (id != '-').then(|| id.to_string()),
+            ..NodeResponse::new(url, None, Answer::Answered)
+        };
+        let reports = seeds(ids.len()).into_iter().zip(ids.chars());
+        reports.map(response).collect()
+    }
+
+    #[test]
+    fn most_seeds_decide_and_then_the_earliest() {
+        for (ids, expected) in [
+            ("ab", "a"),
+            ("ba", "b"),
+            ("-ba", "b"),
+            ("abb", "b"),
+            ("abba", "a"),
+        ] {
+            let (mut responses, seeds) = (responses(ids), seeds(ids.len()));
+            for _ in 0..responses.len() {
+                responses.rotate_left(1);
+                let chosen = cluster_id(&responses, None, &seeds);
+                assert_eq!(chosen.as_deref(), Some(expected), "{ids}");
+                let kept = cluster_id(&responses, Some("c"), &seeds);
+                assert_eq!(kept.as_deref(), Some("c"), "{ids}");
+            }
+        }
+    }
+
+    #[test]
+    fn late_seeds_cannot_change_a_decided_id() {
+        let seeds = seeds(4);
+        for case in 0..4_usize.pow(4) {
+            let id = |place: usize| ['a', 'b', 'c', '-'][(case >> (2 * place)) & 3];
+            let all = responses(&(0..4).map(id).collect::<String>());
+            for arrived in 0..16 {
+                let early = (0..4).filter(|place| (arrived >> place) & 1 == 1);
+                let early: Vec<_> = early.map(|place| all[place].clone()).collect();
+                let so_far = cluster_id(&early, None, &seeds);
+                if so_far.is_some() && !may_be_outvoted(&early, &seeds) {
+                    assert_eq!(so_far, cluster_id(&all, None, &seeds), "{early:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_frozen_seed_delays_nothing_that_it_cannot_change() {
+        assert!(!may_be_outvoted(&responses("aa")[..1], &seeds(2)));
+        assert!(!may_be_outvoted(&responses("aaa")[1..], &seeds(3)));
+    }
 }

@@ -13,9 +13,7 @@ use url::Url;
 
 use super::{
     backend::{Backend, Node, State},
-    node::{
-        NodeResponse, NodeStatus, cluster_id, differing_members, find_leader, may_be_outvoted, own,
-    },
+    node::{NodeResponse, NodeStatus, differing_members, find_leader, may_be_outvoted, own},
     observation,
     pulse::has_time,
     replacement::Replacement,
@@ -109,10 +107,12 @@ pub(crate) async fn leader_of<B: Backend>(backend: &B, step: &Step) -> Option<(M
 pub(super) type Responses<B> = (Vec<Node<B>>, Option<<B as Backend>::LeaderDetails>);
 
 async fn collect_responses<B: Backend>(backend: &B, until: Instant) -> Responses<B> {
-    let (targets, last_answered, is_known) = {
+    let (targets, last_answered, deciding_seeds) = {
         let state = backend.cluster().state();
         let targets = state.address_book.targets(state.membership.as_ref());
-        (targets, state.answered.clone(), state.cluster_id.is_some())
+        let seeds = state.address_book.seeds();
+        let deciding_seeds = state.cluster_id.is_none().then(|| seeds.to_vec());
+        (targets, state.answered.clone(), deciding_seeds)
     };
     let polled: BTreeSet<Url> = targets.iter().map(|(url, _)| url.clone()).collect();
     let mut pending: FuturesUnordered<_> = targets
@@ -124,7 +124,9 @@ async fn collect_responses<B: Backend>(backend: &B, until: Instant) -> Responses
     tokio::pin!(soon);
     while !pending.is_empty() {
         // The second round settles the cluster's ID, and the fastest seed may belong to another cluster.
-        let is_decided = is_known || !may_be_outvoted(&responses, pending.len());
+        let is_decided = deciding_seeds
+            .as_ref()
+            .is_none_or(|seeds| !may_be_outvoted(&responses, seeds));
         if is_decided && have_all_answered(&responses, &last_answered) {
             break;
         }
@@ -234,10 +236,7 @@ async fn recheck_differing_views<B: Backend>(
 ) {
     let again: Vec<Url> = {
         let state = backend.cluster().state();
-        let own = own(
-            responses,
-            cluster_id(responses, state.cluster_id.as_deref()).as_deref(),
-        );
+        let own = own(responses, state.cluster_id_among(responses).as_deref());
         let Some((current, unconfirmed)) = backend.current_membership(&state, &own) else {
             return;
         };
@@ -299,7 +298,7 @@ async fn probe<B: Backend>(
 /// another member.
 pub(super) fn leader_url<B: Backend>(backend: &B, responses: &[Node<B>]) -> Option<Url> {
     let state = backend.cluster().state();
-    let id = cluster_id(responses, state.cluster_id.as_deref());
+    let id = state.cluster_id_among(responses);
     let own = own(responses, id.as_deref());
     let leader = find_leader(&own)?;
     let own_address = leader.id().and_then(|id| state.url_of(id));
@@ -311,8 +310,7 @@ pub(super) fn leader_url<B: Backend>(backend: &B, responses: &[Node<B>]) -> Opti
 
 /// The address of any node of the cluster that answered.
 fn answering_url<B: Backend>(backend: &B, responses: &[Node<B>]) -> Option<Url> {
-    let known = backend.cluster().state().cluster_id.clone();
-    let id = cluster_id(responses, known.as_deref());
+    let id = backend.cluster().state().cluster_id_among(responses);
     let own = own(responses, id.as_deref());
     let node = own.into_iter().find(|node| node.is_trusted())?;
     Some(node.url.clone())
@@ -340,7 +338,7 @@ fn learn<B: Backend>(
             node.expected = state.address_book.member_at(&node.url);
         }
     }
-    state.cluster_id = cluster_id(responses, state.cluster_id.as_deref());
+    state.cluster_id = state.cluster_id_among(responses);
     let own = own(responses, state.cluster_id.as_deref());
     let confirmed = own
         .iter()

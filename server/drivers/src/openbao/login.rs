@@ -29,7 +29,7 @@ use super::{
 use crate::common::{
     backend::State,
     check::{failed, fine},
-    node::{NodeStatus as _, cluster_id},
+    node::NodeStatus as _,
 };
 
 /// Whether the leader has rejected the present token.
@@ -116,7 +116,7 @@ impl Openbao {
 /// The leader of the polled cluster, else a standby that can forward to one. A standby with lag does not
 /// know a new token, so those that accept it come first.
 fn choose_target(responses: &[NodeResponse], state: &State<Openbao>) -> Option<Target> {
-    let cluster_id = cluster_id(responses, state.cluster_id.as_deref());
+    let cluster_id = state.cluster_id_among(responses);
     // A listener may hide the leader's address, so only an attempt shows whether a standby has one.
     let own = responses
         .iter()

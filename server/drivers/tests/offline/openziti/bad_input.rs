@@ -133,12 +133,12 @@ async fn reports_two_networks_behind_seeds() {
     );
     let members = observation.membership.as_ref().unwrap();
     assert_eq!(members.members.len(), 4);
-    // The first response decides, and no member of the other network is reported.
+    // Most seeds decide, and no member of the other network is reported.
     let all_of = |network: &StandIn| {
         let is_of = |id: &str| members.member(&id.into()).unwrap().address == network.address(id);
         ["n1", "n2", "n3", "n4"].into_iter().all(is_of)
     };
-    assert!(all_of(&ours) != all_of(&theirs), "{members:?}");
+    assert!(all_of(&ours) && !all_of(&theirs), "{members:?}");
     assert!(view_of(observation).leader.member.is_some());
 }
 
