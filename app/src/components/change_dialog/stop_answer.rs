@@ -28,6 +28,39 @@ impl DryRun {
     }
 }
 
+/// What the server has answered so far.
+#[derive(Clone, Default)]
+struct Answers {
+    polled: Option<(StopQuery, StopResult)>,
+    /// The number of the request behind `polled`.
+    request: u64,
+    dry_run: Option<(StopQuery, DryRun)>,
+}
+
+impl Answers {
+    /// Answers can overtake each other, so that of the latest request counts.
+    fn receive(&mut self, request: u64, asked: StopQuery, answer: StopResult) {
+        if request < self.request {
+            return;
+        }
+        if !permits(&answer) {
+            // The proof is void, also if later polls permit the stop again.
+            self.dry_run.take_if(|(_, run)| run.is_proof());
+        }
+        (self.request, self.polled) = (request, Some((asked, answer)));
+    }
+
+    fn to(&self, query: &StopQuery, now: Timestamp) -> Option<StopResult> {
+        let (_, polled) = self.polled.clone().filter(|(asked, _)| asked == query)?;
+        Some(match self.dry_run.clone() {
+            Some((asked, DryRun::Ended(at, tested))) if asked == *query => {
+                choose(polled, *tested, now.since(at))
+            }
+            _ => polled,
+        })
+    }
+}
+
 #[derive(Clone, Copy)]
 pub(super) struct StopAnswer {
     /// `None` until the answer to the query has arrived.
@@ -35,7 +68,7 @@ pub(super) struct StopAnswer {
     /// By the last answer, also while the next one loads.
     pub is_read_only: RwSignal<bool>,
     query: Memo<Option<StopQuery>>,
-    dry_run: RwSignal<Option<(StopQuery, DryRun)>>,
+    answers: RwSignal<Answers>,
     now: RwSignal<Timestamp>,
 }
 
@@ -44,12 +77,14 @@ impl StopAnswer {
     pub fn follow(query: Memo<Option<StopQuery>>) -> Self {
         let now = use_live().now;
         let tick = memo(move || now.get().unix_ms() / REFRESH_EVERY_MS);
-        let received: RwSignal<Option<(StopQuery, StopResult)>> = RwSignal::new(None);
-        let dry_run: RwSignal<Option<(StopQuery, DryRun)>> = RwSignal::new(None);
+        let answers = RwSignal::new(Answers::default());
         let is_read_only = RwSignal::new(false);
-        Effect::new(move |_| {
+        Effect::new(move |last: Option<u64>| {
             tick.with(|_| ());
-            let Some(asked) = query.get() else { return };
+            let request = last.map_or(0, |last| last + 1);
+            let Some(asked) = query.get() else {
+                return request;
+            };
             spawn_local(async move {
                 let answer = api::maintenance::preview(asked.0.clone(), asked.1, false).await;
                 if !is_current(query, &asked) {
@@ -58,48 +93,42 @@ impl StopAnswer {
                 if let Ok(preview) = &answer {
                     is_read_only.set(preview.is_read_only);
                 }
-                if !permits(&answer) {
-                    // The proof is void, also if later polls permit the stop again.
-                    dry_run.update(|run| drop(run.take_if(|(_, run)| run.is_proof())));
-                }
-                received.set(Some((asked, answer)));
+                answers.update(|answers| answers.receive(request, asked, answer));
             });
+            request
         });
         let shown = memo(move || {
-            let query = query.get()?;
-            let (_, polled) = received.get().filter(|(asked, _)| *asked == query)?;
-            Some(match dry_run.get() {
-                Some((asked, DryRun::Ended(at, tested))) if asked == query => {
-                    choose(polled, *tested, now.get().since(at))
-                }
-                _ => polled,
-            })
+            let (query, now) = (query.get()?, now.get());
+            answers.with(|answers| answers.to(&query, now))
         });
         Self {
             shown,
             is_read_only,
             query,
-            dry_run,
+            answers,
             now,
         }
     }
 
     /// Whether a dry run is running. There is one at a time.
     pub fn is_testing(self) -> bool {
-        self.dry_run
-            .with(|run| matches!(run, Some((_, DryRun::Running))))
+        self.answers
+            .with(|answers| matches!(answers.dry_run, Some((_, DryRun::Running))))
     }
 
     pub fn start_dry_run(self) {
         let Some(asked) = self.query.get() else {
             return;
         };
-        self.dry_run.set(Some((asked.clone(), DryRun::Running)));
+        let running = (asked.clone(), DryRun::Running);
+        self.answers
+            .update(|answers| answers.dry_run = Some(running));
         spawn_local(async move {
             let answer = api::maintenance::preview(asked.0.clone(), asked.1, true).await;
             if let Some(now) = self.now.try_get_untracked() {
-                self.dry_run
-                    .try_set(Some((asked, DryRun::Ended(now, Box::new(answer)))));
+                let ended = (asked, DryRun::Ended(now, Box::new(answer)));
+                self.answers
+                    .try_update(|answers| answers.dry_run = Some(ended));
             }
         });
     }
@@ -132,6 +161,8 @@ fn choose(polled: StopResult, tested: StopResult, age_ms: u64) -> StopResult {
 mod tests {
     use super::*;
 
+    const NOW: Timestamp = Timestamp::from_unix_ms(1_000);
+
     fn answer(source: &str, ready: bool) -> StopPreview {
         StopPreview {
             title: source.to_owned(),
@@ -157,6 +188,38 @@ mod tests {
             let (polled, tested) = (answer("poll", polled), answer("dry run", tested));
             let shown = choose(Ok(polled), Ok(tested), age_ms);
             assert!(shown.is_ok_and(|shown| shown.title == expected));
+        }
+    }
+
+    fn query() -> StopQuery {
+        let host = "db1".to_owned();
+        (MaintenanceTarget::Host { host }, Expect::Nothing)
+    }
+
+    fn shown(answers: &Answers) -> Option<String> {
+        Some(answers.to(&query(), NOW)?.ok()?.title)
+    }
+
+    #[test]
+    fn late_permission_does_not_replace_a_newer_refusal() {
+        let mut answers = Answers::default();
+        answers.receive(2, query(), Ok(answer("newer", false)));
+        answers.receive(1, query(), Ok(answer("older", true)));
+        assert_eq!(shown(&answers).as_deref(), Some("newer"));
+    }
+
+    #[test]
+    fn refusal_voids_the_proof() {
+        let proof = DryRun::Ended(NOW, Box::new(Ok(answer("dry run", true))));
+        let mut answers = Answers {
+            dry_run: Some((query(), proof)),
+            ..Answers::default()
+        };
+        for (request, ready, expected) in
+            [(1, true, "dry run"), (2, false, "poll"), (3, true, "poll")]
+        {
+            answers.receive(request, query(), Ok(answer("poll", ready)));
+            assert_eq!(shown(&answers).as_deref(), Some(expected));
         }
     }
 
