@@ -154,9 +154,10 @@ async fn accident_33_agent_reports_leader_stopped_by_wiped_voter() {
     assert_eq!((refusal.status, refusal.code), (500, "core-stopped"));
 }
 
-/// For three times `health_timeout`.
-async fn keep_core_busy(node: &Node) {
-    let busy = Duration::from_millis(1_500);
+/// Three times `health_timeout`.
+const BRIEFLY: Duration = Duration::from_millis(1_500);
+
+async fn keep_core_busy(node: &Node, busy: Duration) {
     let keep_busy = move || tokio::task::block_in_place(|| std::thread::sleep(busy));
     node.raft
         .external_request(move |_| keep_busy())
@@ -168,7 +169,7 @@ async fn keep_core_busy(node: &Node) {
 async fn snapshot_waits_for_a_busy_core() {
     let cluster = Cluster::start(3, 0).await;
     let node = &cluster.nodes[&cluster.follower().await];
-    keep_core_busy(node).await;
+    keep_core_busy(node, BRIEFLY).await;
     let request = ChangeRequest {
         action: Verb::Snapshot,
         member: None,
@@ -179,21 +180,45 @@ async fn snapshot_waits_for_a_busy_core() {
     assert!(receipt.snapshot.is_some());
 }
 
+async fn removal_of_learner(node: &Node) -> ChangeRequest {
+    let membership = node.agent.view().await.membership;
+    let learner = membership.members.iter().find(|m| m.role == Role::Learner);
+    ChangeRequest {
+        action: Verb::Remove,
+        member: Some(learner.unwrap().id.clone()),
+        address: None,
+        expected_revision: Some(membership.revision),
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn change_waits_for_a_busy_core() {
     let cluster = Cluster::start(1, 1).await;
     let node = &cluster.nodes[&cluster.leader().await];
-    let membership = node.agent.view().await.membership;
-    let learner = membership.members.iter().find(|m| m.role == Role::Learner);
-    let request = ChangeRequest {
-        action: Verb::Remove,
-        member: Some(learner.unwrap().id.clone()),
-        address: None,
-        expected_revision: Some(membership.revision.clone()),
-    };
-    keep_core_busy(node).await;
+    let request = removal_of_learner(node).await;
+    let before = request.expected_revision.clone().unwrap();
+    keep_core_busy(node, BRIEFLY).await;
     let receipt = node.agent.change(request).await.unwrap();
-    assert_ne!(receipt.revision, membership.revision);
+    assert_ne!(receipt.revision, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn checks_of_a_change_share_one_deadline() {
+    let cluster = Cluster::start(1, 1).await;
+    let node = &cluster.nodes[&cluster.leader().await];
+    let request = removal_of_learner(node).await;
+    let before = request.expected_revision.clone().unwrap();
+    // Each pause delays one check by less than `change_timeout`.
+    let pause = Duration::from_secs(4);
+    keep_core_busy(node, pause).await;
+    let pause_again = async {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        keep_core_busy(node, pause).await;
+    };
+    let (result, ()) = tokio::join!(node.agent.change(request), pause_again);
+    assert_eq!(code(&result), "core-stopped");
+    node.raft.is_initialized().await.unwrap();
+    assert_eq!(cluster.revision().await, before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
